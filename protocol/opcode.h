@@ -39,6 +39,8 @@ inline constexpr uint64_t kPeerFeatureDigests = 1;  // digest-report, digest-ver
 inline constexpr uint64_t kPeerFeatureOnlyTls = 2;  // it refuses plain connections
 inline constexpr uint64_t kPeerFeatureProbes = 4;   // probe
 inline constexpr uint64_t kPeerFeatureRelays = 8;   // its peer port accepts relays
+// It accepts snapshot chunks while it writes earlier ones.
+inline constexpr uint64_t kPeerFeatureSnapshotWindow = 16;
 
 // A request and its reply have the same opcode; a reply carries kFlagReply. Numbers never change
 // meaning and are never re-used.

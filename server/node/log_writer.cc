@@ -27,8 +27,10 @@ void LogWriter::Start(raft::WriteRequest write) {
     saved_cluster_id_ = context_.formation.cluster_id();
     job.cluster_id = saved_cluster_id_;
   }
-  context_.snapshots.log_disk_bytes += storage::BytesOnDisk(
+  const uint64_t disk_bytes = storage::BytesOnDisk(
       job, job.needs_format_3 ? storage::WalFormat::k3 : storage::WalFormat::k2);
+  context_.snapshots.log_disk_bytes += disk_bytes;
+  context_.snapshots.uncompacted_disk_bytes += disk_bytes;
   in_flight_.push_back({write.id, std::move(write.messages_once_durable),
                         depth_.OnStart(context_.now), context_.now});
   context_.outbox.StartDisk(std::move(job));

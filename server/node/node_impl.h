@@ -144,7 +144,7 @@ class Node::Impl {
   LeaderWatch leader_watch_{context};
   HealthMonitor health_{context, leader_watch_, peer_links, digests_};
   Freshness freshness_;
-  KeepAliveCollector keep_alives_{context.options.keep_alive_pause_ms};
+  KeepAliveCollector keep_alives_;
   GroupCommit group_commit_{context.options};
   Gate gate_{context, connections};
   Tenants tenants_{context, connections.journal()};
@@ -164,7 +164,7 @@ class Node::Impl {
       context,
       log_writer_,
       {group_commit_, keep_alives_, member_changes_, feature_levels_, setting_changes_}};
-  Snapshots snapshots_{context, connections, gate_};
+  Snapshots snapshots_{context, connections, peer_links, gate_};
   Answers answers_{context, connections, tenants_};
   CommandRequests commands_{context, connections, answers_, group_commit_, keep_alives_};
   QuotaGate quota_gate_{context, connections, tenants_, connection_quota_, commands_};

@@ -91,7 +91,8 @@ struct NodeOptions {
   std::string version;  // shown in status
   // Bits of PeerHello.features: what this node names in its hellos, sends and understands. Without
   // the newest one it behaves as a node of the version before that, for tests of upgrades.
-  uint64_t peer_features = kPeerFeatureDigests | kPeerFeatureProbes | kPeerFeatureRelays;
+  uint64_t peer_features =
+      kPeerFeatureDigests | kPeerFeatureProbes | kPeerFeatureRelays | kPeerFeatureSnapshotWindow;
   // The highest feature level that this node's cluster may have, at most state::kFeatureLevelMax. A
   // lower one holds the cluster back, as an older version of lockd does.
   uint32_t feature_level_max = state::kFeatureLevelMax;
@@ -116,8 +117,6 @@ struct NodeOptions {
   // A leader appends an entry at least this often while a deadline is armed. So much waited time a
   // failover may forget.
   int64_t time_entry_ms = 500;
-  // After an entry with keep-alives, further ones wait so long for company (KeepAliveCollector).
-  int64_t keep_alive_pause_ms = 10;
   // After a hand-over, a new waiter waits this long for the new holder's release (Proposer).
   int64_t expected_release_ms = 2;
   // Cluster time stands still while the oldest uncommitted entry is this much overdue.
@@ -158,6 +157,9 @@ struct NodeOptions {
   uint64_t snapshot_log_bytes = 0;
   // The same for the log's growth on disk, which is far larger if writes are small.
   uint64_t snapshot_disk_bytes = 0;
+  // A leader postpones compaction for a member that catches up from a snapshot, until its log has
+  // grown by this much on disk.
+  uint64_t catch_up_log_bytes_max = uint64_t{2} * 1024 * 1024 * 1024;
   // How fast own snapshots are written, and how fast all followers together are sent one.
   uint64_t snapshot_bytes_per_s = 16 * 1024 * 1024;
   // What is made or sent of one at a time, at most, and never more than snapshot_taker.h and

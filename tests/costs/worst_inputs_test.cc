@@ -357,7 +357,10 @@ void WorstInput::MeasureKeepAlives() {
     keep_alive.set_session_id(last_of_crowd_ - i);
     Send(*crowd_, Opcode::kKeepAlive, keep_alive);
   }
-  Measure("keep-alive, many sessions", [&] { Settle(); });
+  Measure("keep-alive, many sessions", [&] {
+    Settle();
+    AdvanceMs(100);
+  });
   EXPECT_EQ(crowd_->replies.size(), 20'000U) << crowd_->last_error;
 
   keep_alive.set_session_id(blocker_.id);

@@ -47,7 +47,8 @@ struct Version {
 };
 inline const Version kThisVersion{};
 inline const Version kVersionBefore{
-    kThisVersion.peer_features & ~(kPeerFeatureDigests | kPeerFeatureProbes | kPeerFeatureRelays),
+    kThisVersion.peer_features & ~(kPeerFeatureDigests | kPeerFeatureProbes | kPeerFeatureRelays |
+                                   kPeerFeatureSnapshotWindow),
     1};
 
 class SimNode : public Host {

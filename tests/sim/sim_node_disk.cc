@@ -185,7 +185,7 @@ void SimNode::set_disk_is_low(bool low) {
 
 // Only what else fills the disk is looked at: a file system that is full shows it by its errors.
 void SimNode::MeasureDisk() {
-  node_->OnFreeBytes(disk_is_low_ ? kDiskReserveBytes - 1 : 2 * kDiskReserveBytes);
+  node_->OnFreeBytes(disk_is_low_ ? kDiskReserveBytes - 1 : 16 * kDiskReserveBytes);
   ScheduleTurn();
 }
 

@@ -36,8 +36,8 @@ struct SnapshotWrite {
 };
 
 // The draft is whole: makes it durable, reads it back, compares it with `snapshot`, and gives it
-// its name; then removes snapshots older than the two newest ones that verify. OK means that the
-// snapshot is on the device and was read from there. The draft is gone either way.
+// its name; then removes snapshots older than the two newest ones that verify, except those in
+// `spared`. OK means that the snapshot is on the device and was read from there. The draft is gone either way.
 //
 // DataLoss: the content is not what `snapshot` says (a received snapshot was damaged on its way, or
 // the device lost something). AlreadyExists: another snapshot of this index and term is there and
@@ -46,6 +46,7 @@ struct SnapshotFinish {
   uint64_t id = 0;
   uint64_t draft = 0;
   raft::SnapshotId snapshot = {};
+  std::vector<raft::SnapshotId> spared = {};
 };
 
 // Removes a draft; OK also if there is none.

@@ -132,7 +132,7 @@ absl::StatusOr<bool> SnapshotStore::FinishSlice(const SnapshotFinish& job) {
     case Finish::Phase::kCount:
       return CountSlice(job);
     case Finish::Phase::kRemove:
-      return RemoveSlice();
+      return RemoveSlice(job);
   }
   LOCKD_UNREACHABLE("phase ", static_cast<int>(finish_->phase));
 }
@@ -245,9 +245,11 @@ void SnapshotStore::EndCount(const SnapshotPlace& place, bool is_whole) {
 // What cannot be removed now is found by the next start, and removed by a finish after that; and a
 // removal that a crash takes back does no harm. So neither its status nor the directory is of
 // interest.
-bool SnapshotStore::RemoveSlice() {
-  const auto oldest = files_.begin();
-  if (oldest->first >= *finish_->below) return true;
+bool SnapshotStore::RemoveSlice(const SnapshotFinish& job) {
+  const auto oldest = std::find_if(files_.begin(), files_.end(), [&job](const auto& file) {
+    return std::find(job.spared.begin(), job.spared.end(), file.second) == job.spared.end();
+  });
+  if (oldest == files_.end() || oldest->first >= *finish_->below) return true;
   const SnapshotPlace place = oldest->first;
   (void)file_system_->Unlink(PathOf(place));
   Forget(place);

@@ -1,6 +1,6 @@
 // SnapshotStore: the snapshot files of one node.
 //
-//   snap-<index>-<term>   whole, durable, read back; the two newest are kept
+//   snap-<index>-<term>   whole, durable, read back; the two newest are kept, and those being sent
 //   draft-<number>        in the making; removed at the next start
 //
 // Made by OpenStorage (start.h), then given to the file thread:
@@ -100,7 +100,7 @@ class SnapshotStore {
   absl::Status ReadBackSlice(const SnapshotFinish& job);
   absl::Status Name(const SnapshotFinish& job);
   bool CountSlice(const SnapshotFinish& job);
-  bool RemoveSlice();
+  bool RemoveSlice(const SnapshotFinish& job);
   absl::Status BeginCount(const SnapshotPlace& place);
   void EndCount(const SnapshotPlace& place, bool is_whole);
   void Forget(const SnapshotPlace& place);

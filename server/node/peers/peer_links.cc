@@ -352,11 +352,13 @@ NodeId PeerLinks::FirstWithout(uint64_t feature) const {
   return NodeId{0};
 }
 
-PeerLinkId PeerLinks::LinkForRelaysTo(NodeId peer) const {
+bool PeerLinks::Shares(NodeId peer, uint64_t feature) const {
   const auto link = LinkTo(peer);
-  if (link == links_.end()) return PeerLinkId{0};
-  const uint64_t common = options_.peer_features & link->second.features;
-  return (common & kPeerFeatureRelays) != 0 ? link->first : PeerLinkId{0};
+  return link != links_.end() && (options_.peer_features & link->second.features & feature) != 0;
+}
+
+PeerLinkId PeerLinks::LinkForRelaysTo(NodeId peer) const {
+  return Shares(peer, kPeerFeatureRelays) ? LinkTo(peer)->first : PeerLinkId{0};
 }
 
 size_t PeerLinks::FrameBytesMax(PeerLinkId id) const {

@@ -97,6 +97,8 @@ class PeerLinks {
   [[nodiscard]] bool HasSlowDisk(NodeId peer) const;
   // Of this node and those that it has a link with; zero: all have this bit of PeerHello.features.
   [[nodiscard]] NodeId FirstWithout(uint64_t feature) const;
+  // Returns true if this node has a link to `peer`, and both have this bit.
+  [[nodiscard]] bool Shares(NodeId peer, uint64_t feature) const;
   [[nodiscard]] bool IsLinked(NodeId peer) const { return LinkTo(peer) != links_.end(); }
   // Returns the link that this node has dialled to `peer`, if that port accepts relays, or zero.
   [[nodiscard]] PeerLinkId LinkForRelaysTo(NodeId peer) const;

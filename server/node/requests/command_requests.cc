@@ -28,6 +28,12 @@ constexpr size_t kBytesPerUnit = 256;
 constexpr uint64_t kWeighingInstructions = 150;  // for each unit of clean-up
 constexpr uint64_t kDisconnectInstructions = 1'500;
 
+// Returns how long the session lives without a renewal, as of the last applied entry.
+int64_t TimeLeftMs(const state::LockDatabase& database, SessionId session) {
+  const state::SessionSlot slot = database.sessions().Find(session);
+  return slot == state::kNoRecord ? 0 : database.sessions()[slot].deadline - database.time();
+}
+
 }  // namespace
 
 void CommandRequests::On(const RequestRef& request, const pb::OpenSessionRequest& wire,
@@ -75,7 +81,9 @@ void CommandRequests::On(RequestRef request, const pb::KeepAliveRequest& wire, s
     return;
   }
   const size_t marks = context_.database->MarkCount(request.session);
-  if (!keep_alives_.Add(std::move(keep_alive), {request, wire.transmission(), marks})) {
+  const int64_t time_left_ms = TimeLeftMs(*context_.database, request.session);
+  if (!keep_alives_.Add(std::move(keep_alive), {request, wire.transmission(), marks},
+                        time_left_ms)) {
     links_.ReplyError(request, pb::ERROR_CODE_RESOURCE_EXHAUSTED,
                       "too many keep-alives or acknowledgements of this session at once",
                       context_.options.retry_after_ms);

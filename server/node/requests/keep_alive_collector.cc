@@ -21,10 +21,11 @@ constexpr size_t kSlotReplyBytesMax = 32 * 1024;
 
 }  // namespace
 
-bool KeepAliveCollector::Add(state::KeepAlives::One keep_alive, KeepAliveRef waiter) {
+bool KeepAliveCollector::Add(state::KeepAlives::One keep_alive, KeepAliveRef waiter,
+                             int64_t time_left_ms) {
+  pause_ms_ = std::clamp<int64_t>(time_left_ms / kTimeLeftPerPause, 0, pause_ms_);
   const auto [place, is_new] = places_.try_emplace(keep_alive.session, nullptr);
   if (is_new) {
-    has_grown_ = true;
     slots_.push_back({std::move(keep_alive), waiter, {}, waiter.marks / kMarksPerByte});
     place->second = &slots_.back();
     return true;
@@ -51,18 +52,9 @@ void KeepAliveCollector::AppendWaiters(const Slot& slot, size_t place, KeepAlive
   for (const KeepAliveRef& other : slot.others) waiters->emplace_back(other).place = place;
 }
 
-void KeepAliveCollector::OnTime(LocalTime now) {
-  now_ = now;
-  if (!std::exchange(has_grown_, false)) return;
-  first_at_ = std::min(first_at_, now);
-  last_at_ = now;
-}
-
 LocalTime KeepAliveCollector::due_at() const {
   if (empty()) return kNeverLocal;
-  const auto bursts = static_cast<int64_t>(slots_.size() / kBurst);
-  if (bursts > 0 && last_at_ - first_at_ <= bursts * kGapNs) return now_;
-  return std::clamp(last_at_ + kGapNs, pause_until_, due_by_);
+  return slots_.size() >= kBurst ? taken_at_ : AddMs(taken_at_, pause_ms_);
 }
 
 KeepAliveCollector::Taken KeepAliveCollector::Take(size_t bytes_max) {
@@ -86,10 +78,8 @@ KeepAliveCollector::Taken KeepAliveCollector::Take(size_t bytes_max) {
     }
     queue.pop_front();
   }
-  const int64_t pause_ns = empty() ? pause_ns_ : 0;
-  pause_until_ = now_ + pause_ns;
-  due_by_ = now_ + kPausesMax * pause_ns;
-  first_at_ = kNeverLocal;
+  taken_at_ = now_;
+  pause_ms_ = empty() ? kPauseMs : 0;
   return taken;
 }
 
@@ -101,7 +91,6 @@ KeepAliveRefs KeepAliveCollector::TakeAllWaiters() {
   slots_.clear();
   flooded_.clear();
   places_.clear();
-  first_at_ = kNeverLocal;
   return waiters;
 }
 

@@ -1,9 +1,9 @@
 // KeepAliveCollector: the keep-alives that wait for the log become one command.
 //
-// They go with the next entry. When nothing else is to be written, they get one of their own, at
-// once. But ten thousand idle sessions would then keep the disks of all nodes busy for ever. So
-// after an entry with keep-alives, further ones wait for a pause. While more keep coming they wait
-// longer, for a few pauses at most. A burst does not wait.
+// They go with the next entry. When nothing else is to be written, they get one of their own. But a
+// few hundred idle sessions would then keep the disks of all nodes busy for ever. So after an entry
+// with keep-alives, further ones wait until a pause is over, or until there are many of them. A lone
+// session renews less often than that, and never waits.
 //
 // One slot per session: a second keep-alive of the same session joins the first one, and both are
 // answered from the one renewal. So what is collected is bounded by the sessions, and keep-alives
@@ -28,22 +28,23 @@ namespace lockd::node {
 
 class KeepAliveCollector {
  public:
-  // A burst: so many within kGapNs, or more at that rate. Their own work is as much as an entry's.
+  // Well below the 250 ms after which a client may give up a silent node.
+  static constexpr int64_t kPauseMs = 100;
+  // The pause is at most this fraction of the time that any of the waiting sessions has left.
+  static constexpr int64_t kTimeLeftPerPause = 32;
+  // So many do not wait, because their own work is as much as an entry's.
   static constexpr size_t kBurst = 200;
-  // After so long without a new one, they have stopped coming.
-  static constexpr int64_t kGapNs = 2 * kNanosPerMilli;
-  static constexpr int64_t kPausesMax = 5;
   // A slot with more repeats counts as flooded.
   static constexpr size_t kOrdinaryRepeatsMax = 8;
 
-  explicit KeepAliveCollector(int64_t pause_ms) : pause_ns_(pause_ms * kNanosPerMilli) {}
-
   [[nodiscard]] bool Has(SessionId session) const { return places_.contains(session); }
-  // Returns false if the session's slot has no room for more acknowledgements or replies.
-  [[nodiscard]] bool Add(state::KeepAlives::One keep_alive, KeepAliveRef waiter);
+  // The session expires in `time_left_ms` unless it is renewed. Returns false if its slot has no
+  // room for more acknowledgements or replies.
+  [[nodiscard]] bool Add(state::KeepAlives::One keep_alive, KeepAliveRef waiter,
+                         int64_t time_left_ms);
 
   // After the inputs of a turn.
-  void OnTime(LocalTime now);
+  void OnTime(LocalTime now) { now_ = now; }
   [[nodiscard]] bool empty() const { return places_.empty(); }
   // When they need an entry of their own; kNeverLocal when nothing is collected.
   [[nodiscard]] LocalTime due_at() const;
@@ -68,18 +69,13 @@ class KeepAliveCollector {
 
   static void AppendWaiters(const Slot& slot, size_t place, KeepAliveRefs* waiters);
 
-  const int64_t pause_ns_;
   std::deque<Slot> slots_;    // in order of arrival
   std::deque<Slot> flooded_;  // the flooded slots that Take has passed over
   // Points into the two queues, which only grow and shrink at their ends.
   absl::flat_hash_map<SessionId, Slot*> places_;
   LocalTime now_;
-  LocalTime pause_until_;
-  LocalTime due_by_;
-  bool has_grown_ = false;  // in this turn
-  // When slots came since the last entry.
-  LocalTime first_at_ = kNeverLocal;
-  LocalTime last_at_;
+  LocalTime taken_at_;    // of the last entry with keep-alives
+  int64_t pause_ms_ = 0;  // after that entry
 };
 
 }  // namespace lockd::node

@@ -28,8 +28,10 @@ void SnapshotFiles::OnFinished(std::vector<raft::SnapshotId> kept, raft::Raft& r
   kept_ = std::move(kept);
   if (kept_.size() < 2) return;
   const raft::LogBase& older = kept_[kept_.size() - 2].base;
+  if (needed_after && older.index > *needed_after) return;
   // One that was received may be ahead of what is applied here.
   if (older.index <= raft.applied_index()) raft.Compact(older);
+  uncompacted_disk_bytes = 0;
 }
 
 void SnapshotFiles::Forget(const raft::SnapshotId& snapshot) {

@@ -2,7 +2,8 @@
 // disk, the numbers of jobs and drafts, and what status shows.
 //
 // Two that verified are kept, and the log begins after the older one's base: so a damaged newest
-// snapshot costs nothing, and a follower that is a little behind finds its entries in the log.
+// snapshot costs nothing, and a follower that is a little behind finds its entries in the log. For
+// a follower that catches up from a snapshot, the leader keeps more (snapshot_sender.h).
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_SNAPSHOTS_SNAPSHOT_FILES_H_
@@ -51,6 +52,12 @@ class SnapshotFiles {
 
   // The disk space that log writes have taken since the last snapshot began.
   uint64_t log_disk_bytes = 0;
+  // The same since the log was last compacted.
+  uint64_t uncompacted_disk_bytes = 0;
+
+  // -- set by the sender --
+  std::vector<raft::SnapshotId> being_sent;  // these are not removed
+  std::optional<raft::Index> needed_after;   // the log is not compacted beyond this entry
 
   // -- for status --
   uint64_t taken = 0;

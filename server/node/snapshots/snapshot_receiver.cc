@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "protocol/base/reach.h"
+#include "server/node/snapshots/snapshot_window.h"
 
 namespace lockd::node {
 
@@ -23,36 +24,41 @@ void SnapshotReceiver::OnChunk(NodeId from, raft::SnapshotChunk chunk) {
     snapshot_ = chunk.snapshot;
   }
   from_ = from;
-  if (stage_ == Stage::kWriting && job_ != 0) return;  // its end is the answer
-  const bool is_next = stage_ == Stage::kWriting && chunk.offset == next_offset_;
-  if (is_next && !chunk.bytes.empty()) {
+  if (Accepts(chunk)) {
     Write(std::move(chunk));
-  } else {
+  } else if (writes_.empty()) {  // otherwise the end of a write is the answer
     Reply(from);
   }
 }
 
+bool SnapshotReceiver::Accepts(const raft::SnapshotChunk& chunk) const {
+  const bool has_window = (context_.options.peer_features & kPeerFeatureSnapshotWindow) != 0;
+  return stage_ == Stage::kWriting && !chunk.bytes.empty() && chunk.offset < snapshot_.bytes &&
+         chunk.offset == (writes_.empty() ? next_offset_ : writes_.back().end) &&
+         writes_.size() < (has_window ? SnapshotWindow::kPiecesMax : 1);
+}
+
 void SnapshotReceiver::Write(raft::SnapshotChunk chunk) {
   if (!draft_) draft_ = context_.snapshots.NewDraft();
-  job_bytes_ = chunk.bytes.size();
-  job_ = context_.snapshots.Start(storage::SnapshotWrite{.id = 0,
-                                                         .draft = *draft_,
-                                                         .base = snapshot_.base,
-                                                         .offset = next_offset_,
-                                                         .bytes = std::move(chunk.bytes)});
+  const uint64_t end = chunk.offset + chunk.bytes.size();
+  const uint64_t job =
+      context_.snapshots.Start(storage::SnapshotWrite{.id = 0,
+                                                      .draft = *draft_,
+                                                      .base = snapshot_.base,
+                                                      .offset = chunk.offset,
+                                                      .bytes = std::move(chunk.bytes)});
+  writes_.push_back({job, end});
 }
 
 bool SnapshotReceiver::OnJobDone(const storage::SnapshotJobDone& done) {
   if (stage_ == Stage::kLoading && load_->job() == done.id) {
     OnRead(done);
-    return true;
-  }
-  if (job_ == 0 || job_ != done.id) return false;
-  job_ = 0;
-  if (stage_ == Stage::kWriting) {
+  } else if (!writes_.empty() && writes_.front().job == done.id) {
     OnWritten(done.status);
-  } else {
+  } else if (stage_ == Stage::kFinishing && finish_job_ == done.id) {
     OnFinished(done);
+  } else {
+    return false;
   }
   return true;
 }
@@ -62,11 +68,12 @@ void SnapshotReceiver::OnWritten(const absl::Status& status) {
     Fail(status);
     return;
   }
-  next_offset_ += job_bytes_;
+  next_offset_ = writes_.front().end;
+  writes_.pop_front();
   Reply(from_);
   if (next_offset_ < snapshot_.bytes) return;
   stage_ = Stage::kFinishing;
-  job_ = context_.snapshots.Start(
+  finish_job_ = context_.snapshots.Start(
       storage::SnapshotFinish{.id = 0, .draft = *draft_, .snapshot = snapshot_});
 }
 
@@ -130,7 +137,7 @@ void SnapshotReceiver::GiveUp() {
   load_.reset();
   stage_ = Stage::kIdle;
   next_offset_ = 0;
-  job_ = 0;
+  writes_.clear();
 }
 
 void SnapshotReceiver::Reply(NodeId to) {

@@ -6,10 +6,11 @@
 //    │                     ▼ snapshot         │                   │                 ▼
 //    └─ given up: cannot be written, damaged; or the log has got all that is in it ─┘
 //
-// Pieces are written in order, one at a time, and each is answered with where the next one begins:
-// once it is written, or at once when it is another one than the next. So whoever leads may go on
-// where a transfer of the same snapshot broke off. The snapshot is used only from its file, once
-// that is durable and has been read back; the state in use stays until the new one is whole.
+// Pieces are written in order, and a window of them may wait for the disk. Each is answered with
+// how much is written: once it is written, or at once when it is another one than the next. So
+// whoever leads may go on where a transfer of the same snapshot broke off. The snapshot is used only
+// from its file, once that is durable and has been read back; the state in use stays until the new
+// one is whole.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_SNAPSHOTS_SNAPSHOT_RECEIVER_H_
@@ -17,6 +18,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <optional>
 
@@ -62,6 +64,12 @@ class SnapshotReceiver {
  private:
   enum class Stage : uint8_t { kIdle, kWriting, kFinishing, kLoading, kLoaded };
 
+  struct PendingWrite {
+    uint64_t job = 0;
+    uint64_t end = 0;  // the offset after its piece
+  };
+
+  [[nodiscard]] bool Accepts(const raft::SnapshotChunk& chunk) const;
   void Write(raft::SnapshotChunk chunk);
   void OnWritten(const absl::Status& status);
   void OnFinished(const storage::SnapshotJobDone& done);
@@ -80,8 +88,8 @@ class SnapshotReceiver {
   NodeId from_;                       // whose piece came last
   std::optional<uint64_t> draft_;     // from the first piece on, until it has its name
   uint64_t next_offset_ = 0;          // written up to here
-  uint64_t job_ = 0;                  // a write or the finish under way; zero: none
-  size_t job_bytes_ = 0;              // of that write
+  std::deque<PendingWrite> writes_;   // oldest first
+  uint64_t finish_job_ = 0;           // in kFinishing
   std::optional<SnapshotLoad> load_;  // from kLoading on
 
   bool has_failed_ = false;               // since OnTime

@@ -12,14 +12,21 @@ void SnapshotSender::OnReply(NodeId from, const raft::SnapshotChunkReply& reply)
   const auto place = transfers_.find(from);
   if (place == transfers_.end() || place->second.snapshot != reply.snapshot) return;
   Transfer& transfer = place->second;
-  // The piece under way has not been there yet: this answers something that was sent before it.
-  if (transfer.read != 0 || transfer.out == reply.next_offset) return;
-  transfer.is_met = true;
-  transfer.next_offset = reply.next_offset;
-  transfer.out.reset();
-  transfer.ask_at.reset();
-  // All of it is there: what comes next is the word that it is installed.
-  transfer.is_waiting = reply.next_offset == reply.snapshot.bytes;
+  if (!transfer.is_met) {
+    transfer.is_met = true;
+    transfer.next_offset = reply.next_offset;
+  } else if (reply.next_offset <= transfer.acknowledged) {
+    return;  // A late reply, or a loss. In the second case, silence follows.
+  } else if (reply.next_offset > transfer.next_offset) {  // Pieces from before a question arrived.
+    transfer.next_offset = reply.next_offset;
+    transfer.read = 0;
+  }
+  transfer.acknowledged = reply.next_offset;
+  // An older follower drops the pieces that arrive while it writes.
+  const bool has_window = peer_links_.Shares(from, kPeerFeatureSnapshotWindow);
+  transfer.window.OnAcknowledged(reply.next_offset, has_window ? SnapshotWindow::kPiecesMax : 1,
+                                 context_.now);
+  transfer.ask_at = context_.now + AnswerNs(from);
 }
 
 bool SnapshotSender::OnJobDone(const storage::SnapshotJobDone& done) {
@@ -33,28 +40,32 @@ bool SnapshotSender::OnJobDone(const storage::SnapshotJobDone& done) {
     return true;
   }
   transfer.read = 0;
-  transfer.is_waiting = true;
-  transfer.out = transfer.next_offset;
   LOCKD_REACH(kSnapshotPieceSent);
   context_.raft->SendSnapshotChunk(
       to, {.snapshot = transfer.snapshot, .offset = transfer.next_offset, .bytes = done.bytes});
+  transfer.next_offset += done.bytes.size();
+  if (transfer.window.empty()) transfer.ask_at = context_.now + AnswerNs(to);
+  transfer.window.OnSent(transfer.next_offset, context_.now);
   return true;
 }
 
 void SnapshotSender::OnTime(LocalTime now) {
   FollowTargets();
+  ProtectWhatIsNeeded();
   for (auto& [to, transfer] : transfers_) GoOn(to, transfer, now);
 }
 
 void SnapshotSender::FollowTargets() {
   const std::vector<NodeId> targets = context_.raft->SnapshotTargets();
   std::erase_if(transfers_, [&](const auto& each) {
-    return !std::binary_search(targets.begin(), targets.end(), each.first);
+    const bool has_ended = !std::binary_search(targets.begin(), targets.end(), each.first);
+    if (has_ended) catching_up_.insert(each.first);
+    return has_ended;
   });
   needs_snapshot_ = false;
   for (const NodeId target : targets) {
     const auto place = transfers_.find(target);
-    if (place != transfers_.end() && StaysWithItsSnapshot(place->second)) continue;
+    if (place != transfers_.end() && StaysWithItsSnapshot(target, place->second)) continue;
     const std::optional<raft::SnapshotId> newest =
         context_.snapshots.Newest(context_.raft->first_index());
     if (!newest) {
@@ -67,25 +78,54 @@ void SnapshotSender::FollowTargets() {
   }
 }
 
-// Once the follower has something of it, and while it is on disk.
-bool SnapshotSender::StaysWithItsSnapshot(const Transfer& transfer) const {
-  return transfer.read != 0 ||
-         (transfer.next_offset > 0 && context_.snapshots.IsKept(transfer.snapshot));
+// A follower that is away and has nothing yet is offered the newest snapshot, and so holds nothing
+// back.
+bool SnapshotSender::StaysWithItsSnapshot(NodeId to, const Transfer& transfer) const {
+  return (transfer.acknowledged > 0 || context_.raft->HasHeardOf(to)) &&
+         context_.snapshots.IsKept(transfer.snapshot) &&
+         transfer.snapshot.base.index + 1 >= context_.raft->first_index();
+}
+
+void SnapshotSender::ProtectWhatIsNeeded() {
+  SnapshotFiles& files = context_.snapshots;
+  const raft::Raft& raft = *context_.raft;
+  // The match index is zero if the member was removed, or this node no longer leads.
+  std::erase_if(catching_up_, [&](NodeId member) {
+    const raft::Index match = raft.MatchIndexOf(member);
+    return match + 1 < raft.first_index() || match >= files.newest_index();
+  });
+  files.being_sent.clear();
+  files.needed_after.reset();
+  if (!MayLogGrow()) return;
+  const auto need = [&files](raft::Index after) {
+    files.needed_after = std::min(after, files.needed_after.value_or(after));
+  };
+  for (const NodeId member : catching_up_) need(raft.MatchIndexOf(member));
+  for (const auto& [to, transfer] : transfers_) {
+    files.being_sent.push_back(transfer.snapshot);
+    need(transfer.snapshot.base.index);
+  }
+}
+
+// The next chance to compact comes with the next snapshot. The disk must have ample room until
+// then, because without its reserve the leader would refuse clients.
+bool SnapshotSender::MayLogGrow() const {
+  const uint64_t grown = context_.snapshots.uncompacted_disk_bytes;
+  return grown < context_.options.catch_up_log_bytes_max &&
+         context_.disk_space.free_bytes().value_or(UINT64_MAX) >
+             context_.options.disk_reserve_bytes + 2 * grown;
 }
 
 void SnapshotSender::GoOn(NodeId to, Transfer& transfer, LocalTime now) {
   if (transfer.read != 0) return;
-  if (transfer.is_waiting) {
-    if (!transfer.ask_at) transfer.ask_at = now + AnswerNs();
-    if (now < *transfer.ask_at) return;
+  if (transfer.awaits_reply() && now >= transfer.ask_at) {
     transfer.is_met = false;
+    transfer.window = SnapshotWindow();
+    transfer.ask_at = now + AnswerNs(to);
+    context_.raft->SendSnapshotChunk(
+        to, {.snapshot = transfer.snapshot, .offset = transfer.acknowledged, .bytes = {}});
   }
-  if (!transfer.is_met) {
-    Ask(to, transfer);
-    transfer.ask_at = now + AnswerNs();
-    return;
-  }
-  if (!pace_.IsDue(now)) return;
+  if (!transfer.can_send() || !pace_.IsDue(now)) return;
   const size_t bytes_max = std::min(kPieceBytes, context_.options.snapshot_piece_bytes_max);
   const auto bytes = static_cast<size_t>(
       std::min<uint64_t>(transfer.snapshot.bytes - transfer.next_offset, bytes_max));
@@ -94,23 +134,18 @@ void SnapshotSender::GoOn(NodeId to, Transfer& transfer, LocalTime now) {
       .id = 0, .snapshot = transfer.snapshot, .offset = transfer.next_offset, .bytes_max = bytes});
 }
 
-void SnapshotSender::Ask(NodeId to, Transfer& transfer) {
-  transfer.is_waiting = true;
-  transfer.out.reset();
-  context_.raft->SendSnapshotChunk(
-      to, {.snapshot = transfer.snapshot, .offset = transfer.next_offset, .bytes = {}});
-}
-
 // A follower writes each piece before it answers, and reads all of them again before it installs.
-int64_t SnapshotSender::AnswerNs() const {
-  return context_.election_ms_max() * kNanosPerMilli;
+int64_t SnapshotSender::AnswerNs(NodeId from) const {
+  const int64_t round_trip_ms = peer_links_.delays().RoundTripMs(from).value_or(0);
+  return (context_.election_ms_max() + 2 * round_trip_ms) * kNanosPerMilli;
 }
 
 LocalTime SnapshotSender::NextWakeup() const {
   LocalTime next = kNeverLocal;
   for (const auto& [to, transfer] : transfers_) {
     if (transfer.read != 0) continue;
-    next = std::min(next, transfer.is_waiting ? transfer.ask_at.value_or(next) : pace_.due_at());
+    if (transfer.awaits_reply()) next = std::min(next, transfer.ask_at);
+    if (transfer.can_send()) next = std::min(next, pace_.due_at());
   }
   return next;
 }

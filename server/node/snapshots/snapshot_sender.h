@@ -5,16 +5,19 @@
 //     ├── piece of no bytes ────────────►│    how far are you?
 //     │◄─────────── next_offset ─────────┤    nowhere, or where an earlier transfer of this very
 //     │                                  │    snapshot broke off
-//     ├── piece at next_offset ─────────►│
-//     │◄─────────── next_offset ─────────┤    once it is written there
+//     ├── pieces from next_offset ──────►│    a window of them (snapshot_window.h)
+//     │◄─────────── next_offset ─────────┤    for each, once it is written there
 //     :                                  :
 //     │◄─────────── installed ───────────┤    once it is in use there: the core goes on with
 //     │                                  │    the log
 //
-// One piece is under way to each follower, all at one pace. An answer that does not come is asked
-// for by a piece of no bytes: so a follower that is away costs next to nothing, and what is lost is
-// found out from what the follower says. A transfer stays with its snapshot while that is on disk,
-// also when newer ones have been taken.
+// All followers share one pace. If a follower reports no progress for a while, the leader asks
+// again with a piece of no bytes, and continues from the answer. That one rule repairs every loss,
+// and a follower that is away costs next to nothing.
+//
+// A transfer stays with its snapshot, also when newer ones have been taken. The leader keeps that
+// file, and the log after it until the follower has reached the newest snapshot. If the log grows
+// too long for that, it is compacted as usual, and the transfer starts over.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_SNAPSHOTS_SNAPSHOT_SENDER_H_
@@ -24,13 +27,16 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "consensus/raft/types.h"
 #include "consensus/storage/snapshot/snapshot_job.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "server/node/context.h"
+#include "server/node/peers/peer_links.h"
 #include "server/node/snapshots/snapshot_pace.h"
+#include "server/node/snapshots/snapshot_window.h"
 
 namespace lockd::node {
 
@@ -38,9 +44,9 @@ class SnapshotSender {
  public:
   static constexpr size_t kPieceBytes = storage::kSnapshotReadBytesMax;
 
-  // `context` must outlive this.
-  explicit SnapshotSender(NodeContext& context)
-      : context_(context), pace_(context.options.snapshot_bytes_per_s) {}
+  // Both arguments must outlive this.
+  SnapshotSender(NodeContext& context, PeerLinks& peer_links)
+      : context_(context), peer_links_(peer_links), pace_(context.options.snapshot_bytes_per_s) {}
 
   void OnReply(NodeId from, const raft::SnapshotChunkReply& reply);
   // True: the job was one of these.
@@ -56,25 +62,33 @@ class SnapshotSender {
   // To one follower.
   struct Transfer {
     raft::SnapshotId snapshot;
-    bool is_met = false;  // the follower has said how far it is
-    uint64_t next_offset = 0;
-    uint64_t read = 0;  // the job that reads from there; zero: none
-    // An answer is awaited: to a question, to the piece that began at `out`, or the one that it is
-    // installed.
-    bool is_waiting = false;
-    std::optional<uint64_t> out;
-    std::optional<LocalTime> ask_at;  // set at the next OnTime
+    bool is_met = false;        // the follower has answered the last question
+    uint64_t acknowledged = 0;  // the follower has written up to here
+    uint64_t next_offset = 0;   // of the next piece
+    uint64_t read = 0;          // the job that reads that piece; zero: none
+    SnapshotWindow window;
+    LocalTime ask_at;  // if the follower stays silent
+
+    // Returns true if only the pace holds the next piece back.
+    [[nodiscard]] bool can_send() const {
+      return is_met && window.has_room() && next_offset < snapshot.bytes;
+    }
+    // The last reply to await is the one that the snapshot is installed.
+    [[nodiscard]] bool awaits_reply() const { return !window.empty() || !can_send(); }
   };
 
   void FollowTargets();
-  [[nodiscard]] bool StaysWithItsSnapshot(const Transfer& transfer) const;
+  [[nodiscard]] bool StaysWithItsSnapshot(NodeId to, const Transfer& transfer) const;
+  void ProtectWhatIsNeeded();
+  [[nodiscard]] bool MayLogGrow() const;
   void GoOn(NodeId to, Transfer& transfer, LocalTime now);
-  void Ask(NodeId to, Transfer& transfer);
-  [[nodiscard]] int64_t AnswerNs() const;
+  [[nodiscard]] int64_t AnswerNs(NodeId from) const;
 
   NodeContext& context_;
+  PeerLinks& peer_links_;
   SnapshotPace pace_;
   std::map<NodeId, Transfer> transfers_;
+  std::set<NodeId> catching_up_;  // have installed a snapshot, and lack entries of a newer one
   bool needs_snapshot_ = false;
 };
 

@@ -83,8 +83,11 @@ void SnapshotTaker::MakePiece(LocalTime now) {
                                                         .bytes = std::move(piece)}));
   }
   if (draft_->is_whole) {
-    draft_->jobs.insert(context_.snapshots.Start(
-        storage::SnapshotFinish{.id = 0, .draft = draft_->number, .snapshot = snapshot}));
+    draft_->jobs.insert(
+        context_.snapshots.Start(storage::SnapshotFinish{.id = 0,
+                                                         .draft = draft_->number,
+                                                         .snapshot = snapshot,
+                                                         .spared = context_.snapshots.being_sent}));
   }
 }
 

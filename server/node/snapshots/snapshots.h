@@ -15,6 +15,7 @@
 #include "protocol/base/time.h"
 #include "server/node/access/gate.h"
 #include "server/node/context.h"
+#include "server/node/peers/peer_links.h"
 #include "server/node/requests/client_links.h"
 #include "server/node/snapshots/snapshot_backup.h"
 #include "server/node/snapshots/snapshot_receiver.h"
@@ -26,8 +27,10 @@ namespace lockd::node {
 class Snapshots {
  public:
   // All arguments must outlive this object.
-  Snapshots(NodeContext& context, ClientLinks& connections, Gate& gate)
-      : context_(context), backup_(context, connections, gate, taker_) {}
+  Snapshots(NodeContext& context, ClientLinks& connections, PeerLinks& peer_links, Gate& gate)
+      : context_(context),
+        backup_(context, connections, gate, taker_),
+        sender_(context, peer_links) {}
 
   // Passes the result to the activity that started the job. Ignores jobs that were abandoned.
   void OnJobDone(const storage::SnapshotJobDone& done);
@@ -62,7 +65,7 @@ class Snapshots {
   NodeContext& context_;
   SnapshotTaker taker_{context_};
   SnapshotBackup backup_;
-  SnapshotSender sender_{context_};
+  SnapshotSender sender_;
   SnapshotReceiver receiver_{context_};
 };
 

@@ -152,6 +152,24 @@ TEST_F(SnapshotTest, TheTwoNewestAreKept) {
   EXPECT_EQ(IndexesOf(storage_.snapshots->kept()), (Indexes{40, 50}));
 }
 
+TEST_F(SnapshotTest, ASparedOneStaysUntilAFinishNoLongerSparesIt) {
+  Start();
+  const raft::SnapshotId spared = Take(10, 1);
+  for (uint64_t index = 20; index <= 50; index += 10) {
+    const std::string content = MakeContent(1'000, index);
+    ASSERT_TRUE(WriteDraft(index, MakeBase(index, 1), content).ok());
+    const SnapshotFinish finish{.id = ++job_id_,
+                                .draft = index,
+                                .snapshot = IdOfContent(MakeBase(index, 1), content),
+                                .spared = {spared}};
+    ASSERT_TRUE(Run(finish).status.ok());
+  }
+  EXPECT_EQ(Files(), (Indexes{10, 40, 50}));
+  EXPECT_EQ(IndexesOf(storage_.snapshots->kept()), (Indexes{10, 40, 50}));
+  Take(60, 1);
+  EXPECT_EQ(Files(), (Indexes{50, 60}));
+}
+
 // One that has rotted since it was written is not one of the two, and stays for whoever looks at
 // it.
 TEST_F(SnapshotTest, OnlySnapshotsThatVerifyNowAreCounted) {

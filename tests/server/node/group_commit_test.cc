@@ -16,6 +16,8 @@ namespace {
 using raft::Index;
 using raft::Term;
 
+constexpr int64_t kTimeLeftMs = 10'000;
+
 NodeOptions SmallOptions() {
   NodeOptions options;
   options.batch_bytes_max = 1'000;
@@ -60,7 +62,7 @@ uint32_t RequestIdOf(const Waiter& waiter) {
 
 TEST(GroupCommit, PutsEverythingThatWaitsIntoOneEntryInOrder) {
   GroupCommit group(NodeOptions{});
-  KeepAliveCollector keep_alives(50);
+  KeepAliveCollector keep_alives;
   for (uint32_t i = 1; i <= 5; ++i) group.Add(AcquireOf(i), 100, RequestOf(i));
   const GroupCommit::Draft draft = group.Take(keep_alives, WallTime{77});
   const auto batch = state::DecodeBatch(draft.payload);
@@ -78,9 +80,9 @@ TEST(GroupCommit, PutsEverythingThatWaitsIntoOneEntryInOrder) {
 
 TEST(GroupCommit, KeepAlivesGoFirst) {
   GroupCommit group(NodeOptions{});
-  KeepAliveCollector keep_alives(50);
+  KeepAliveCollector keep_alives;
   group.Add(AcquireOf(1), 100, RequestOf(1));
-  ASSERT_TRUE(keep_alives.Add(OneOf(9), KeepAliveOf(2)));
+  ASSERT_TRUE(keep_alives.Add(OneOf(9), KeepAliveOf(2), kTimeLeftMs));
   const GroupCommit::Draft draft = group.Take(keep_alives, WallTime{0});
   const auto batch = state::DecodeBatch(draft.payload);
   ASSERT_TRUE(batch.ok());
@@ -92,10 +94,11 @@ TEST(GroupCommit, KeepAlivesGoFirst) {
 
 TEST(GroupCommit, KeepAlivesThatFillEntriesAlternateWithCommands) {
   GroupCommit group(SmallOptions());
-  KeepAliveCollector keep_alives(50);
+  KeepAliveCollector keep_alives;
   // The replies to each session weigh more than an entry, and so does each command.
   for (uint32_t id = 1; id <= 3; ++id) {
-    for (int i = 0; i < 100; ++i) ASSERT_TRUE(keep_alives.Add(OneOf(id), KeepAliveOf(id)));
+    for (int i = 0; i < 100; ++i)
+      ASSERT_TRUE(keep_alives.Add(OneOf(id), KeepAliveOf(id), kTimeLeftMs));
     group.Add(AcquireOf(id), 100, RequestOf(id), /*clean_up_bytes=*/1'000);
   }
   for (uint32_t id = 1; id <= 3; ++id) {
@@ -113,7 +116,7 @@ TEST(GroupCommit, KeepAlivesThatFillEntriesAlternateWithCommands) {
 
 TEST(GroupCommit, LeavesWhatIsTooMuchForOneEntryForTheNext) {
   GroupCommit group(SmallOptions());
-  KeepAliveCollector keep_alives(50);
+  KeepAliveCollector keep_alives;
   for (uint32_t i = 1; i <= 4; ++i) group.Add(AcquireOf(i, 300), 400, RequestOf(i));
   EXPECT_EQ(group.Take(keep_alives, WallTime{0}).waiters.size(), 2u);
   EXPECT_EQ(group.pending_bytes(), 800u);
@@ -124,7 +127,7 @@ TEST(GroupCommit, LeavesWhatIsTooMuchForOneEntryForTheNext) {
 // Otherwise an entry of many closes would be a long turn, wherever it is applied.
 TEST(GroupCommit, WhatACommandCleansUpTakesRoomInItsEntry) {
   GroupCommit group(SmallOptions());
-  KeepAliveCollector keep_alives(50);
+  KeepAliveCollector keep_alives;
   for (uint32_t i = 1; i <= 5; ++i) {
     group.Add(AcquireOf(i), 100, RequestOf(i), /*clean_up_bytes=*/400);
   }
@@ -136,14 +139,14 @@ TEST(GroupCommit, WhatACommandCleansUpTakesRoomInItsEntry) {
 
 TEST(GroupCommit, TakesACommandThatAloneIsLargerThanABatch) {
   GroupCommit group(SmallOptions());
-  KeepAliveCollector keep_alives(50);
+  KeepAliveCollector keep_alives;
   group.Add(AcquireOf(1, 1'024), 5'000, RequestOf(1));
   EXPECT_EQ(group.Take(keep_alives, WallTime{0}).waiters.size(), 1u);
 }
 
 TEST(GroupCommit, WithNothingToSayMakesATimeEntry) {
   GroupCommit group(NodeOptions{});
-  KeepAliveCollector keep_alives(50);
+  KeepAliveCollector keep_alives;
   const auto batch = state::DecodeBatch(group.Take(keep_alives, WallTime{5}).payload);
   ASSERT_TRUE(batch.ok());
   EXPECT_TRUE(batch->commands.empty());
@@ -163,52 +166,26 @@ TEST(GroupCommit, ShedsNewWorkFirstThenWindDownNeverItsOwn) {
 }
 
 TEST(KeepAliveCollector, TheFirstIsDueAtOnceAndAFewAfterItWaitForCompany) {
-  KeepAliveCollector keep_alives(50);
+  KeepAliveCollector keep_alives;
   const LocalTime now{100};
   keep_alives.OnTime(now);
   EXPECT_EQ(keep_alives.due_at(), kNeverLocal);
-  ASSERT_TRUE(keep_alives.Add(OneOf(1), KeepAliveOf(1)));
+  ASSERT_TRUE(keep_alives.Add(OneOf(1), KeepAliveOf(1), kTimeLeftMs));
   EXPECT_LE(keep_alives.due_at(), now);
   EXPECT_EQ(keep_alives.Take(100'000).command.sessions.size(), 1u);
   EXPECT_EQ(keep_alives.due_at(), kNeverLocal);
   for (uint64_t session = 1; session <= KeepAliveCollector::kBurst; ++session) {
-    ASSERT_TRUE(keep_alives.Add(OneOf(session), KeepAliveOf(2)));
+    ASSERT_TRUE(keep_alives.Add(OneOf(session), KeepAliveOf(2), kTimeLeftMs));
     const bool has_company = session == KeepAliveCollector::kBurst;
-    ASSERT_EQ(keep_alives.due_at(), has_company ? now : now + 50 * kNanosPerMilli);
+    ASSERT_EQ(keep_alives.due_at(), has_company ? now : AddMs(now, KeepAliveCollector::kPauseMs));
   }
-}
-
-// The times at which entries are made, in ms, while `count` keep-alives come in each ms below
-// `end_ms`.
-std::vector<int64_t> EntriesOfAFlow(int count, int64_t end_ms) {
-  KeepAliveCollector keep_alives(10);
-  std::vector<int64_t> entries;
-  uint64_t session = 0;
-  for (int64_t ms = 0; ms < 200; ++ms) {
-    for (int i = 0; i < count && ms < end_ms; ++i) {
-      EXPECT_TRUE(keep_alives.Add(OneOf(++session), KeepAliveOf(1)));
-    }
-    const LocalTime now{ms * kNanosPerMilli};
-    keep_alives.OnTime(now);
-    if (keep_alives.due_at() > now) continue;
-    (void)keep_alives.Take(1'000'000);
-    entries.push_back(ms);
-  }
-  return entries;
-}
-
-TEST(KeepAliveCollector, ASteadyFlowWaitsUntilItStopsOrForFivePauses) {
-  using Times = std::vector<int64_t>;
-  EXPECT_EQ(EntriesOfAFlow(30, 3), Times({0, 10}));
-  EXPECT_EQ(EntriesOfAFlow(30, 120), Times({0, 50, 100, 121}));
-  EXPECT_EQ(EntriesOfAFlow(100, 7), Times({0, 2, 4, 6})) << "bursts";
 }
 
 // L-16
 TEST(KeepAliveCollector, OneSlotPerSessionAnswersAll) {
-  KeepAliveCollector keep_alives(50);
-  ASSERT_TRUE(keep_alives.Add(OneOf(1, 3, 2), KeepAliveOf(1)));
-  ASSERT_TRUE(keep_alives.Add(OneOf(1, 4, 1), KeepAliveOf(2)));
+  KeepAliveCollector keep_alives;
+  ASSERT_TRUE(keep_alives.Add(OneOf(1, 3, 2), KeepAliveOf(1), kTimeLeftMs));
+  ASSERT_TRUE(keep_alives.Add(OneOf(1, 4, 1), KeepAliveOf(2), kTimeLeftMs));
   const KeepAliveCollector::Taken taken = keep_alives.Take(100'000);
   ASSERT_EQ(taken.command.sessions.size(), 1u);
   EXPECT_EQ(taken.command.sessions[0].epoch, ConnectionEpoch{4}) << "the current binding's";
@@ -217,21 +194,22 @@ TEST(KeepAliveCollector, OneSlotPerSessionAnswersAll) {
 }
 
 TEST(KeepAliveCollector, ASlotHoldsABoundedNumberOfAcknowledgements) {
-  KeepAliveCollector keep_alives(50);
-  ASSERT_TRUE(keep_alives.Add(OneOf(1, 1, 1'000), KeepAliveOf(1)));
-  EXPECT_FALSE(keep_alives.Add(OneOf(1, 1, 25), KeepAliveOf(2)));
-  EXPECT_TRUE(keep_alives.Add(OneOf(1, 1, 24), KeepAliveOf(3)));
+  KeepAliveCollector keep_alives;
+  ASSERT_TRUE(keep_alives.Add(OneOf(1, 1, 1'000), KeepAliveOf(1), kTimeLeftMs));
+  EXPECT_FALSE(keep_alives.Add(OneOf(1, 1, 25), KeepAliveOf(2), kTimeLeftMs));
+  EXPECT_TRUE(keep_alives.Add(OneOf(1, 1, 24), KeepAliveOf(3), kTimeLeftMs));
 }
 
 TEST(KeepAliveCollector, SessionsThatFloodGoAfterTheOthers) {
-  KeepAliveCollector keep_alives(50);
+  KeepAliveCollector keep_alives;
   for (uint64_t session = 1; session <= 20; ++session) {
-    for (uint32_t i = 0; i < 100; ++i) ASSERT_TRUE(keep_alives.Add(OneOf(session), KeepAliveOf(i)));
+    for (uint32_t i = 0; i < 100; ++i)
+      ASSERT_TRUE(keep_alives.Add(OneOf(session), KeepAliveOf(i), kTimeLeftMs));
   }
-  ASSERT_TRUE(keep_alives.Add(OneOf(21), KeepAliveOf(1)));
+  ASSERT_TRUE(keep_alives.Add(OneOf(21), KeepAliveOf(1), kTimeLeftMs));
   KeepAliveCollector::Taken taken = keep_alives.Take(4'000);
   EXPECT_EQ(taken.command.sessions.at(0).session, SessionId{21});
-  ASSERT_TRUE(keep_alives.Add(OneOf(20), KeepAliveOf(100)));
+  ASSERT_TRUE(keep_alives.Add(OneOf(20), KeepAliveOf(100), kTimeLeftMs));
   size_t replies = taken.waiters.size();
   replies += keep_alives.Take(4'000).waiters.size();
   replies += keep_alives.TakeAllWaiters().size();
@@ -240,14 +218,14 @@ TEST(KeepAliveCollector, SessionsThatFloodGoAfterTheOthers) {
 }
 
 TEST(KeepAliveCollector, WhatDoesNotFitIsDueAtOnce) {
-  KeepAliveCollector keep_alives(50);
+  KeepAliveCollector keep_alives;
   for (uint64_t session = 1; session <= 10; ++session) {
-    ASSERT_TRUE(keep_alives.Add(OneOf(session), KeepAliveOf(1)));
+    ASSERT_TRUE(keep_alives.Add(OneOf(session), KeepAliveOf(1), kTimeLeftMs));
   }
   keep_alives.OnTime(LocalTime{0});
   EXPECT_EQ(keep_alives.Take(100).command.sessions.size(), 4u);
   EXPECT_EQ(keep_alives.due_at(), LocalTime{0});
-  ASSERT_TRUE(keep_alives.Add(OneOf(10), KeepAliveOf(2)));
+  ASSERT_TRUE(keep_alives.Add(OneOf(10), KeepAliveOf(2), kTimeLeftMs));
   const KeepAliveCollector::Taken rest = keep_alives.Take(100'000);
   EXPECT_EQ(rest.command.sessions.size(), 6u);
   ASSERT_EQ(rest.waiters.size(), 7u);

@@ -1,9 +1,11 @@
 // Locks and sessions through one node or three: queues, hand-over, log entries, expiry, grace.
 
+#include <map>
 #include <string>
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "server/node/requests/keep_alive_collector.h"
 #include "server/state/command.h"
 #include "tests/server/node/node_env.h"
 
@@ -272,13 +274,76 @@ TEST_F(Locks, TheFirstKeepAliveLeavesAtOnceAndThoseSoonAfterItBecomeOneEntry) {
     env->Settle();
     EXPECT_EQ(Entries(), before + 1);
   }
-  env->RunFor(NodeOptions().keep_alive_pause_ms + 1);
+  env->RunFor(KeepAliveCollector::kPauseMs + 1);
   EXPECT_EQ(Entries(), before + 2);
   for (size_t i = 0; i < ids.size(); ++i) {
     const auto reply = client.ReplyTo(ids[i]);
     ASSERT_TRUE(reply.has_value());
     EXPECT_FALSE(reply->is_error());
     EXPECT_EQ(reply->As<pb::KeepAliveReply>().transmission(), sessions[i].id * 1'000);
+  }
+}
+
+// A budget. The sessions renew three times in a TTL, evenly spread.
+TEST_F(Locks, ThreeHundredIdleSessionsCostAtMostTwelveWritesASecond) {
+  constexpr int64_t kMs = 10'000;
+  constexpr int64_t kGapMs = 11;
+  Start(3);
+  TestClient client(*env, leader);
+  std::vector<TestClient::Session> sessions(300);
+  for (TestClient::Session& session : sessions) session = client.Open(10'000);
+  std::map<int, int> writes_before;
+  for (int id = 1; id <= 3; ++id) writes_before[id] = env->writes_started(id);
+  std::map<uint32_t, int64_t> unanswered;  // when each was sent
+  for (int64_t ms = 0; ms < kMs; ++ms) {
+    if (ms % kGapMs == 0) {
+      const auto& session = sessions[static_cast<size_t>(ms / kGapMs) % sessions.size()];
+      unanswered[client.Send(Opcode::kKeepAlive, KeepAliveOf(session))] = ms;
+    }
+    env->RunFor(1);
+    for (const Received& reply : client.Receive()) {
+      ASSERT_FALSE(reply.is_error());
+      unanswered.erase(reply.header.request_id);
+    }
+    ASSERT_TRUE(unanswered.empty() || ms - unanswered.begin()->second < 150);
+  }
+  for (const auto& [id, before] : writes_before) {
+    EXPECT_LE(env->writes_started(id) - before, 12 * kMs / 1'000) << "node " << id;
+  }
+}
+
+TEST_F(Locks, OnlyASessionWithTimeToSpareWaitsForAWholePause) {
+  Start(3);
+  TestClient client(*env, leader);
+  const TestClient::Session other = client.Open(600'000);
+  // Returns how long `request` takes directly after an entry with keep-alives.
+  const auto ms_of = [&](const auto& request) {
+    client.Call<pb::KeepAliveReply>(Opcode::kKeepAlive, KeepAliveOf(other));
+    const LocalTime begin = env->now();
+    request();
+    return (env->now() - begin) / kNanosPerMilli;
+  };
+  TestClient::Session session = client.Open(10'000);
+  const auto renew = [&] {
+    client.Call<pb::KeepAliveReply>(Opcode::kKeepAlive, KeepAliveOf(session));
+  };
+  EXPECT_EQ(ms_of(renew), KeepAliveCollector::kPauseMs);
+  EXPECT_EQ(ms_of([&] { client.Attach(session); }), 0) << "also the renewal of an HTTP lease";
+  env->RunFor(9'700);
+  EXPECT_LE(ms_of(renew), 15) << "shortly before its deadline";
+  session = client.Open(1'000);
+  EXPECT_LE(ms_of(renew), 35) << "a short TTL";
+}
+
+TEST_F(Locks, ALoneSessionNeverWaitsForCompany) {
+  Start(3);
+  TestClient client(*env, leader);
+  const TestClient::Session session = client.Open(10'000);
+  for (int i = 0; i < 10; ++i) {
+    env->RunFor(500);
+    const uint32_t id = client.Send(Opcode::kKeepAlive, KeepAliveOf(session));
+    env->Settle();
+    EXPECT_TRUE(client.ReplyTo(id).has_value());
   }
 }
 
@@ -319,13 +384,16 @@ TEST_F(Locks, AKeepAliveStampedAfterTheDeadlineIsTooLate) {
   TestClient::Session session = client.Open(1'000);
   const TestClient::Session other = client.Open();
   env->RunFor(ServerDurationMs(1'000) - 5);
+  env->HoldDisk(1);
   client.Send(Opcode::kKeepAlive, KeepAliveOf(other));
   env->Settle();
   const uint32_t id = client.Send(Opcode::kKeepAlive, KeepAliveOf(session));
+  env->RunFor(10);
+  env->ReleaseDisk(1);
   env->RunFor(200);
   const auto reply = client.ReplyTo(id);
   ASSERT_TRUE(reply.has_value());
-  ASSERT_TRUE(reply->is_error()) << "it waited for company until after the deadline";
+  ASSERT_TRUE(reply->is_error()) << "it waited for the disk until after the deadline";
   EXPECT_EQ(reply->As<pb::Error>().code(), pb::ERROR_CODE_SESSION_ENDED);
 }
 

@@ -1,6 +1,7 @@
 // A follower that needs entries which the leader's log no longer has gets a snapshot: in pieces,
 // through cuts, crashes and changes of leader, while everybody else goes on.
 #include <algorithm>
+#include <deque>
 #include <functional>
 #include <optional>
 #include <string>
@@ -12,6 +13,7 @@
 #include "server/node/snapshots/snapshot_load.h"
 #include "server/node/snapshots/snapshot_receiver.h"
 #include "server/node/snapshots/snapshot_sender.h"
+#include "server/node/snapshots/snapshot_window.h"
 #include "tests/server/node/snapshots/snapshot_cluster.h"
 
 namespace lockd::node {
@@ -35,8 +37,7 @@ class SnapshotTransfer : public testing::Test {
   // The leader's state is of so many KiB.
   static constexpr uint64_t kLocks = 700;
 
-  void FallBehind(const NodeEnv::Tweak& tweak = {}, uint64_t locks = kLocks) {
-    cluster_.emplace(3, tweak);
+  void StartAndIsolateFollower() {
     env().StartAll();
     leader_ = env().AwaitLeader();
     follower_ = OtherThan(leader_);
@@ -46,16 +47,20 @@ class SnapshotTransfer : public testing::Test {
     before_ = client_->Acquire(session_, "before").grant().token();
     env().RunFor(200);
     env().Isolate(follower_);
+    env().on_snapshot_job = [this](int id, const SnapshotJob& job) {
+      if (id == follower_) Note(job);
+      return fault_ ? fault_(id, job) : absl::OkStatus();
+    };
+  }
+  void FallBehind(const NodeEnv::Tweak& tweak = {}, uint64_t locks = kLocks) {
+    cluster_.emplace(3, tweak);
+    StartAndIsolateFollower();
     for (int i = 0; LogReachesBack() || env().node(leader_).database().lock_count() < locks; ++i) {
       ASSERT_LT(i, 40);
       Fill(env(), *client_, session_, absl::StrCat("part", i), 40);
       env().RunFor(100);
     }
     env().RunFor(3'000);  // whatever is being taken is there
-    env().on_snapshot_job = [this](int id, const SnapshotJob& job) {
-      if (id == follower_) Note(job);
-      return fault_ ? fault_(id, job) : absl::OkStatus();
-    };
   }
   [[nodiscard]] bool LogReachesBack() {
     return env().node(leader_).raft().first_index() <=
@@ -531,6 +536,244 @@ TEST_F(SnapshotTransfer, NoPieceIsLongerThanTheOptionSays) {
   env().RunFor(3'000);
   EXPECT_LE(longest_own, kPieceBytes);
   EXPECT_GT(longest_own, kPieceBytes / 2) << "pieces of next to nothing would take long";
+}
+
+// ---- Far members
+
+// The follower is 150 ms away from the others.
+class FarMember : public SnapshotTransfer {
+ protected:
+  static constexpr size_t kSmallPieceBytes = 4'096;
+
+  // The snapshot has more than 150 pieces.
+  void FallBehindFarAway(const NodeEnv::Tweak& tweak = {}) {
+    FallBehind([tweak](NodeOptions& options) {
+      options.snapshot_piece_bytes_max = kSmallPieceBytes;
+      if (tweak) tweak(options);
+    });
+    env().SetDistanceMs(follower_, 75);
+    fault_ = [this](int id, const SnapshotJob& job) {
+      if (id == leader_ && std::holds_alternative<storage::SnapshotRead>(job)) ++pieces_sent_;
+      return absl::OkStatus();
+    };
+  }
+  void RejoinUntilWritten(size_t pieces) {
+    env().Rejoin(follower_);
+    ASSERT_TRUE(env().RunUntil([&] { return SeenOf("write").size() >= pieces; }));
+  }
+  // Lets the leader take one more snapshot, within about 100 ms.
+  void KeepLeaderBusy() {
+    const uint64_t taken = env().node(leader_).snapshots_taken();
+    for (int i = 0; env().node(leader_).snapshots_taken() == taken; ++i) {
+      ASSERT_LT(i, 100);
+      for (int cycle = 0; cycle < 10; ++cycle) {
+        const std::string name = LongName("busy", cycle);
+        const LocalTime begin = env().now();
+        client_->Release(session_, name, client_->Acquire(session_, name).grant().token());
+        ASSERT_EQ(env().now(), begin) << "a client has waited";
+      }
+      env().RunFor(25);
+    }
+  }
+  // The follower's disk stops in the middle of a transfer. Returns the index of that snapshot.
+  raft::Index Stall() {
+    RejoinUntilWritten(40);
+    env().AllowSnapshotJobs(follower_, 0);
+    return SeenOf("write").front().base;
+  }
+  [[nodiscard]] raft::Index LogBaseOfLeader() {
+    return env().node(leader_).raft().first_index() - 1;
+  }
+  [[nodiscard]] size_t SnapshotFilesOfLeader() {
+    return cluster_->disk(leader_).List(env().StorageOptionsOf(leader_).snapshot_directory)->size();
+  }
+
+  size_t pieces_sent_ = 0;
+};
+
+// The time runs from the first piece to the last, and includes the growth of the window.
+TEST_F(FarMember, GetsTwelveMiBASecondWithTheDefaultRate) {
+  constexpr int kLargeLocks = 36'000;
+  cluster_.emplace(3, [](NodeOptions& options) { options.snapshot_log_bytes = 0; });
+  StartAndIsolateFollower();
+  Fill(env(), *client_, session_, "large", kLargeLocks);
+  for (const char* name : {"first", "second"}) {
+    client_->Acquire(session_, name);
+    env().node(leader_).TakeSnapshot();
+    env().RunFor(5'000);
+  }
+  ASSERT_FALSE(LogReachesBack());
+  env().SetDistanceMs(follower_, 75);
+  RejoinUntilWritten(1);
+  const LocalTime begin = env().now();
+  ASSERT_TRUE(env().RunUntil([this] { return !SeenOf("finish").empty(); }, 60'000));
+  const auto ms = static_cast<uint64_t>((env().now() - begin) / kNanosPerMilli);
+  const uint64_t bytes_per_s = SeenOf("write").back().offset * 1'000 / ms;
+  RecordProperty("bytes_per_s", absl::StrCat(bytes_per_s));
+  EXPECT_GE(bytes_per_s, 12u * 1024 * 1024);
+  EXPECT_LE(bytes_per_s, NodeOptions().snapshot_bytes_per_s);
+  EXPECT_EQ(env().leader(), leader_);
+}
+
+TEST_F(FarMember, CatchesUpBesideABusyLeaderWithOneSnapshot) {
+  FallBehindFarAway();
+  env().Rejoin(follower_);
+  int snapshots = 0;
+  const auto is_near = [this] {
+    const NodeId id = env().options(follower_).node_id;
+    return env().node(leader_).raft().MatchIndexOf(id) > env().node(leader_).snapshot_index();
+  };
+  for (; follower().snapshots_received() == 0; ++snapshots) {
+    ASSERT_LT(snapshots, 100);
+    KeepLeaderBusy();
+    ASSERT_LE(SnapshotFilesOfLeader(), 4u) << "two, the one being sent, and a temporary file";
+  }
+  EXPECT_GE(snapshots, 10) << "the leader was not busy";
+  for (int i = 0; i < 10; ++i) KeepLeaderBusy();
+  ASSERT_TRUE(env().RunUntil(is_near, 2'000));
+  ExpectCaughtUp();
+  EXPECT_EQ(follower().snapshots_received(), 1u);
+  ExpectWrittenOnce();
+
+  const raft::Index newest = env().node(leader_).snapshot_index();
+  KeepLeaderBusy();
+  EXPECT_EQ(LogBaseOfLeader(), newest) << "compaction has resumed";
+  EXPECT_EQ(SnapshotFilesOfLeader(), 2u);
+}
+
+TEST_F(FarMember, ResumesAfterLinksBreakWithPiecesInFlight) {
+  FallBehindFarAway();
+  for (const size_t pieces : {20u, 60u, 100u}) {
+    RejoinUntilWritten(pieces);
+    env().RunFor(100);  // The next pieces have left the leader.
+    env().Isolate(follower_);
+    env().RunFor(static_cast<int64_t>(pieces));
+  }
+  env().Rejoin(follower_);
+  ExpectCaughtUp();
+  ExpectWrittenOnce();
+  EXPECT_GT(pieces_sent_, SeenOf("write").size()) << "nothing was lost";
+  EXPECT_LE(pieces_sent_, SeenOf("write").size() + 3 * SnapshotWindow::kPiecesMax);
+}
+
+// Later frames overtake earlier ones, as those of a new link can.
+TEST_F(FarMember, SurvivesReorderedPiecesAndReplies) {
+  FallBehindFarAway();
+  env().Rejoin(follower_);
+  Random random(1);
+  for (int i = 0; i < 200; ++i) {
+    env().SetDistanceMs(follower_, static_cast<int64_t>(random.Between(1, 150)));
+    env().RunFor(37);
+  }
+  ExpectCaughtUp();
+  ExpectWrittenOnce();
+}
+
+TEST_F(FarMember, KeepsItsWindowWhileTheLeadersDiskIsBusy) {
+  FallBehindFarAway();
+  RejoinUntilWritten(50);
+  env().AllowSnapshotJobs(leader_, 0);
+  env().RunFor(1'000);
+  env().AllowSnapshotJobs(leader_, 1);
+  env().RunFor(200);
+  const size_t before = pieces_sent_;
+  env().ReleaseSnapshotJobs(leader_);
+  env().RunFor(50);
+  EXPECT_EQ(pieces_sent_ - before, SnapshotWindow::kPiecesMax);
+}
+
+TEST_F(FarMember, ThatStallsIsSentOneWindow) {
+  FallBehindFarAway();
+  Stall();
+  env().RunFor(10'000);
+  EXPECT_LE(pieces_sent_, SeenOf("write").size() + SnapshotWindow::kPiecesMax);
+  env().ReleaseSnapshotJobs(follower_);
+  ExpectCaughtUp();
+  ExpectWrittenOnce();
+}
+
+TEST_F(FarMember, ThatStallsHoldsBackABoundedLog) {
+  FallBehindFarAway([](NodeOptions& options) { options.catch_up_log_bytes_max = 4 * 1024 * 1024; });
+  const raft::Index sent = Stall();
+  for (int i = 0; i < 3; ++i) KeepLeaderBusy();
+  EXPECT_EQ(LogBaseOfLeader(), sent);
+  for (int i = 0; i < 12; ++i) KeepLeaderBusy();
+  EXPECT_GT(LogBaseOfLeader(), sent);
+  EXPECT_LE(SnapshotFilesOfLeader(), 4u);
+  env().ReleaseSnapshotJobs(follower_);
+  ExpectCaughtUp();
+  EXPECT_EQ(follower().snapshots_received(), 1u);
+}
+
+TEST_F(FarMember, HoldsNothingBackOnADiskThatIsNearlyFull) {
+  constexpr uint64_t kReserveBytes = 1024 * 1024;
+  FallBehindFarAway([](NodeOptions& options) { options.disk_reserve_bytes = kReserveBytes; });
+  const raft::Index sent = Stall();
+  env().node(leader_).OnFreeBytes(kReserveBytes + 100'000);
+  for (int i = 0; i < 3; ++i) KeepLeaderBusy();
+  EXPECT_GT(LogBaseOfLeader(), sent);
+}
+
+TEST_F(FarMember, HoldsNothingBackWhileItIsAway) {
+  FallBehindFarAway();
+  for (int i = 0; i < 4; ++i) {
+    const raft::Index newest = env().node(leader_).snapshot_index();
+    KeepLeaderBusy();
+    EXPECT_EQ(LogBaseOfLeader(), newest);
+  }
+}
+
+TEST_F(FarMember, ExchangesOnePieceAtATimeWithAnOlderVersion) {
+  for (const bool is_leader_older : {false, true}) {
+    SCOPED_TRACE(is_leader_older);
+    seen_.clear();
+    pieces_sent_ = 0;
+    FallBehindFarAway([=](NodeOptions& options) {
+      options.election_ms_min = options.node_id == NodeId(2) ? 300 : 1'000;
+      options.election_ms_max = options.node_id == NodeId(2) ? 400 : 1'400;
+      if ((options.node_id == NodeId(2)) == is_leader_older) {
+        options.peer_features &= ~kPeerFeatureSnapshotWindow;
+      }
+    });
+    ASSERT_EQ(leader_, 2);
+    env().Rejoin(follower_);
+    const auto is_finished = [this] {
+      EXPECT_LE(pieces_sent_, SeenOf("write").size() + 1);
+      return !SeenOf("finish").empty();
+    };
+    ASSERT_TRUE(env().RunUntil(is_finished, 60'000));
+    ExpectCaughtUp();
+  }
+}
+
+// Sends 300 pieces through a link that carries one in `piece_ms`, and has a round trip of 150 ms.
+// Returns the longest time for which a heartbeat would have waited behind them.
+int64_t LongestQueueMs(int64_t piece_ms) {
+  SnapshotWindow window;
+  std::deque<int64_t> acknowledged_at;
+  int64_t now = 0;
+  int64_t link_free_at = 0;
+  int64_t longest = 0;
+  uint64_t sent = 0;
+  for (uint64_t acknowledged = 1; acknowledged <= 300; ++acknowledged) {
+    while (window.has_room()) {
+      window.OnSent(++sent, LocalTime(now * kNanosPerMilli));
+      link_free_at = std::max(link_free_at, now) + piece_ms;
+      acknowledged_at.push_back(link_free_at + 150);
+    }
+    longest = std::max(longest, link_free_at - now);
+    now = acknowledged_at.front();
+    acknowledged_at.pop_front();
+    window.OnAcknowledged(acknowledged, SnapshotWindow::kPiecesMax,
+                          LocalTime(now * kNanosPerMilli));
+  }
+  return longest;
+}
+
+TEST(SnapshotWindow, DoesNotFillANarrowLink) {
+  EXPECT_LE(LongestQueueMs(25), 200) << "10 MiB/s";
+  EXPECT_LE(LongestQueueMs(100), 300) << "2.5 MiB/s";
+  EXPECT_LE(LongestQueueMs(1'000), 2'000) << "256 KiB/s";
 }
 
 }  // namespace
