@@ -194,11 +194,13 @@ job_compare() {
   tools/lockbench/languages/compare.py build/release/bin --rounds=1 --waiters=500 --java-warmup=1
 }
 
-# Prints how soon lockd and etcd grant again with slow disks, slow links or a starved leader.
+# Prints how soon lockd and etcd grant again with slow disks, slow links or a starved leader, and how fast
+# a distant member catches up.
 job_failover() {
   tools/install_packages compare
   build_programs
   unshare --net tools/lockbench/failover/measure.py build/release/bin
+  unshare --net tools/lockbench/failover/far_member.py build/release/bin
 }
 
 # Progress during faults that do not heal, and no loss from a single fault.
