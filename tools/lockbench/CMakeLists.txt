@@ -2,7 +2,7 @@
 lockd_library(lockd_lockbench
   SOURCES arguments.cc command_line.cc descriptors.cc latency_recorder.cc progress.cc report_json.cc
           report_text.cc server_cost.cc
-          bench.cc load/cycle_load.cc load/held_locks.cc load/open_loop.cc
+          bench.cc load/cycle_load.cc load/held_locks.cc load/idle_load.cc load/open_loop.cc load/programs.cc
           load/sessions.cc load/thread_load.cc measure/loop_lag.cc measure/node_poll.cc
           load/key_chooser.cc load/schedule.cc load/zipf.cc measure/key_ledger.cc
           measure/measurement.cc measure/meter.cc measure/node_changes.cc measure/timeline.cc

@@ -12,13 +12,16 @@ constexpr uint64_t kDefaultConnections = 8;
 constexpr uint64_t kDefaultKeysPerClient = 16;
 constexpr uint64_t kDefaultKeysToSpreadOver = 1'000;
 constexpr uint64_t kDefaultInFlightOfOpenLoop = 1'024;
+constexpr uint64_t kDefaultIdleSessions = 300;
 constexpr uint64_t kCachedThreadsMax = 256;
+constexpr uint64_t kProgramsMax = 256;
 // Stays below kMarkedHoldsMax, the number of holds that one reply can report as wanted.
 constexpr uint64_t kCachedKeysMax = 1'000;
 constexpr uint64_t kIntervalsMax = 100'000;
 
 uint64_t DefaultKeys(const Arguments& arguments) {
-  if (arguments.workload == Workload::kUncontended) {
+  if (arguments.workload == Workload::kIdle) return arguments.connections;
+  if (!Competes(arguments.workload)) {
     return std::max(kDefaultKeysPerClient, arguments.locks_per_request) * arguments.in_flight;
   }
   return arguments.zipf > 0 || arguments.locks_per_request > 1 ? kDefaultKeysToSpreadOver : 1;
@@ -28,27 +31,46 @@ void FillInDefaults(Arguments& arguments, IsGiven is_given) {
   if (!is_given("--workload") && (is_given("--zipf") || is_given("--readers"))) {
     arguments.workload = Workload::kContended;
   }
+  if (!is_given("--workload") && is_given("--api")) arguments.workload = Workload::kHttp;
+  const bool has_threads =
+      arguments.workload == Workload::kCached || HasPrograms(arguments.workload);
   if (is_given("--interval")) arguments.timeline = true;
   if (is_given("--threads")) {
     arguments.in_flight = arguments.threads;
-  } else if (!is_given("--in-flight") && arguments.workload == Workload::kCached) {
+  } else if (!is_given("--in-flight") && has_threads) {
     arguments.in_flight = is_given("--connections") ? arguments.connections : 1;
   } else if (!is_given("--in-flight") && arguments.rate > 0) {
     arguments.in_flight = std::max(kDefaultInFlightOfOpenLoop, arguments.connections);
   }
-  if (arguments.workload == Workload::kCached) arguments.threads = arguments.in_flight;
-  if (!is_given("--connections")) {
+  if (has_threads) arguments.threads = arguments.in_flight;
+  if (HasPrograms(arguments.workload)) {
+    arguments.connections = arguments.in_flight;
+  } else if (arguments.workload == Workload::kIdle) {
+    if (!is_given("--connections")) arguments.connections = kDefaultIdleSessions;
+    arguments.in_flight = 0;
+  } else if (!is_given("--connections")) {
     arguments.connections =
         arguments.threads > 0 ? 1 : std::min(kDefaultConnections, arguments.in_flight);
   }
   if (!is_given("--keys")) arguments.keys = DefaultKeys(arguments);
+  if (IsOneCall(arguments.workload)) arguments.held = std::max(arguments.held, arguments.keys);
 }
 
-std::string CheckUncontended(const Arguments& arguments, IsGiven is_given) {
+// Returns the flags that a workload has no use for.
+std::vector<const char*> ExcludedBy(Workload workload) {
+  if (workload == Workload::kHttp) return {"--connections", "--acquire"};
+  if (workload == Workload::kSession) return {"--connections", "--acquire", "--api"};
+  if (IsOneCall(workload)) return {"--connections", "--acquire", "--hold"};
+  if (workload != Workload::kIdle) return {"--api"};
+  return {"--api",  "--in-flight", "--threads",           "--acquire",  "--keys",
+          "--hold", "--rate",      "--locks-per-request", "--timeline", "--interval"};
+}
+
+std::string CheckOwnKeys(const Arguments& arguments, IsGiven is_given) {
   for (const char* flag : {"--zipf", "--readers"}) {
     if (!is_given(flag)) continue;
     return absl::StrCat(flag, " needs keys that the clients share; remove --workload ",
-                        "uncontended");
+                        ToString(arguments.workload));
   }
   const uint64_t needed = arguments.in_flight * arguments.locks_per_request;
   if (arguments.keys >= needed) return "";
@@ -57,7 +79,7 @@ std::string CheckUncontended(const Arguments& arguments, IsGiven is_given) {
                       ", or --workload contended");
 }
 
-std::string CheckThreads(IsGiven is_given) {
+std::string CheckThreads(const Arguments& arguments, IsGiven is_given) {
   if (is_given("--threads") && is_given("--in-flight")) {
     return "--in-flight cannot be combined with --threads, because each thread has one cycle in "
            "flight; remove one of them";
@@ -66,7 +88,9 @@ std::string CheckThreads(IsGiven is_given) {
        {"--rate", "--readers", "--locks-per-request", "--timeline", "--interval"}) {
     if (!is_given(flag)) continue;
     return absl::StrCat(flag, " cannot be combined with ",
-                        is_given("--threads") ? "--threads" : "--workload cached",
+                        is_given("--threads")
+                            ? "--threads"
+                            : absl::StrCat("--workload ", ToString(arguments.workload)),
                         "; remove one of them");
   }
   return "";
@@ -85,6 +109,21 @@ std::string CheckCached(const Arguments& arguments, IsGiven is_given) {
                     kCachedThreadsMax);
   }
   return arguments.keys > kCachedKeysMax ? too_many("--keys", arguments.keys, kCachedKeysMax) : "";
+}
+
+std::string CheckPrograms(const Arguments& arguments, IsGiven is_given) {
+  if (arguments.in_flight > kProgramsMax) {
+    return absl::StrCat(is_given("--threads") ? "--threads: " : "--in-flight: ",
+                        arguments.in_flight, " are too many for --workload ",
+                        ToString(arguments.workload), "; allowed: 1..", kProgramsMax);
+  }
+  if (arguments.workload == Workload::kHttp && arguments.api.empty()) {
+    return "--workload http needs --api, with the address of a node's --api-listen";
+  }
+  if (!arguments.api.empty() && !arguments.client.tls.authority.empty()) {
+    return "--api does not support TLS; measure a cluster without certificates";
+  }
+  return "";
 }
 
 std::string CheckAnyWorkload(const Arguments& arguments, IsGiven is_given) {
@@ -122,23 +161,21 @@ std::string CheckAnyWorkload(const Arguments& arguments, IsGiven is_given) {
 }  // namespace
 
 absl::string_view ToString(Workload workload) {
-  switch (workload) {
-    case Workload::kUncontended:
-      return "uncontended";
-    case Workload::kContended:
-      return "contended";
-    case Workload::kCached:
-      return "cached";
-  }
-  return "";
+  return kWorkloadNames[static_cast<size_t>(workload)];
 }
 
 std::string Complete(Arguments& arguments, IsGiven is_given) {
   FillInDefaults(arguments, is_given);
-  std::string wrong = arguments.threads > 0 ? CheckThreads(is_given) : "";
-  if (!wrong.empty()) return wrong;
-  if (arguments.workload == Workload::kUncontended) wrong = CheckUncontended(arguments, is_given);
-  if (arguments.workload == Workload::kCached) wrong = CheckCached(arguments, is_given);
+  for (const char* flag : ExcludedBy(arguments.workload)) {
+    if (!is_given(flag)) continue;
+    return absl::StrCat(flag, " cannot be combined with --workload ", ToString(arguments.workload),
+                        "; remove one of them");
+  }
+  std::string wrong = arguments.threads > 0 ? CheckThreads(arguments, is_given) : "";
+  if (wrong.empty() && !Competes(arguments.workload)) wrong = CheckOwnKeys(arguments, is_given);
+  if (wrong.empty() && HasPrograms(arguments.workload)) wrong = CheckPrograms(arguments, is_given);
+  if (wrong.empty() && arguments.workload == Workload::kCached)
+    wrong = CheckCached(arguments, is_given);
   return wrong.empty() ? CheckAnyWorkload(arguments, is_given) : wrong;
 }
 

@@ -4,13 +4,16 @@
 #ifndef LOCKD_TOOLS_LOCKBENCH_ARGUMENTS_H_
 #define LOCKD_TOOLS_LOCKBENCH_ARGUMENTS_H_
 
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include <lockd/options.h>
 #include "absl/functional/function_ref.h"
 #include "absl/strings/string_view.h"
+#include "protocol/base/text.h"
 
 namespace lockd::lockbench {
 
@@ -20,11 +23,32 @@ enum class Workload : uint8_t {
   kUncontended,  // each logical client has its own keys
   kContended,    // all logical clients compete for the same keys
   kCached,       // like kContended, but through CachedLock, with a thread per logical client
+  kSession,      // each cycle creates a client, locks a key of its own, and destroys the client
+  kHttp,         // like kUncontended, but through the HTTP API
+  kTry,          // a cycle is one try of a held lock
+  kRead,         // a cycle is one linearizable read of a held lock
+  kIdle,         // each session holds one lock, and there are no cycles
 };
+inline constexpr std::array<absl::string_view, 8> kWorkloadNames = {
+    "uncontended", "contended", "cached", "session", "http", "try", "read", "idle"};
 [[nodiscard]] absl::string_view ToString(Workload workload);
+// Returns whether the logical clients compete for their keys.
+[[nodiscard]] inline bool Competes(Workload workload) {
+  return workload == Workload::kContended || workload == Workload::kCached;
+}
+// Returns whether a cycle is a single call on one of the held locks, without a release.
+[[nodiscard]] inline bool IsOneCall(Workload workload) {
+  return workload == Workload::kTry || workload == Workload::kRead;
+}
+// Returns whether each logical client is a thread with a Program of its own (load/programs.h).
+[[nodiscard]] inline bool HasPrograms(Workload workload) {
+  return workload == Workload::kSession || workload == Workload::kHttp || IsOneCall(workload);
+}
 
 struct Arguments {
   ClientOptions client;
+  std::vector<HostPort> api;  // if not empty, the programs use the HTTP API at these addresses
+  std::string prefix;         // of all lock names
   Workload workload = Workload::kUncontended;
   uint64_t connections = 8;
   uint64_t in_flight = 64;

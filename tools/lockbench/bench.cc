@@ -30,6 +30,7 @@
 #include "tools/lockbench/descriptors.h"
 #include "tools/lockbench/load/cycle_load.h"
 #include "tools/lockbench/load/held_locks.h"
+#include "tools/lockbench/load/idle_load.h"
 #include "tools/lockbench/load/thread_load.h"
 #include "tools/lockbench/measure/loop_lag.h"
 #include "tools/lockbench/measure/meter.h"
@@ -95,6 +96,7 @@ class Bench {
   Client client_;
   asio::signal_set signals_;
   asio::steady_timer timer_;
+  const std::string held_prefix_;
   HeldLocks held_;
   Meter meter_;
   Progress progress_;
@@ -113,9 +115,9 @@ class Bench {
   int exit_status_ = kExitUnavailable;
 };
 
-// Names of this run only, short enough for the string's own buffer.
-std::string MakePrefix(uint64_t seed) {
-  return absl::StrFormat("b%04x/", seed & 0xffff);
+// Names of this run only. Without --prefix, they are short enough for the string's own buffer.
+std::string MakePrefix(const Arguments& arguments) {
+  return absl::StrFormat("%sb%04x/", arguments.prefix, sys::RandomNumber() & 0xffff);
 }
 
 Bench::Bench(const Arguments& arguments)
@@ -123,12 +125,15 @@ Bench::Bench(const Arguments& arguments)
       client_(context_, arguments.client),
       signals_(context_, SIGINT, SIGTERM),
       timer_(context_),
-      held_(client_, arguments.held, MakePrefix(sys::RandomNumber())),
+      held_prefix_(MakePrefix(arguments) + "held/"),
+      held_(client_, arguments.held, held_prefix_),
       meter_(arguments),
       progress_(arguments, meter_),
       loop_lag_(context_) {
-  const std::string prefix = MakePrefix(sys::RandomNumber());
-  if (arguments.threads > 0) {
+  const std::string prefix = IsOneCall(arguments.workload) ? held_prefix_ : MakePrefix(arguments);
+  if (arguments.workload == Workload::kIdle) {
+    load_ = std::make_unique<IdleLoad>(context_, client_, arguments.connections, meter_, prefix);
+  } else if (arguments.threads > 0) {
     load_ = std::make_unique<ThreadLoad>(context_, arguments, meter_, prefix, sys::RandomNumber());
   } else {
     load_ = std::make_unique<CycleLoad>(context_, client_, arguments, meter_, prefix,
@@ -219,7 +224,7 @@ void Bench::BeginMeasurement() {
   phase_ = Phase::kMeasuring;
   cli::CollectStatus(client_, {.stale = true, .timeout = kLookTimeout},
                      [this](std::vector<cli::NodeReport> nodes) {
-                       before_ = {std::move(nodes), meter_.cycles()};
+                       before_ = {std::move(nodes), meter_.cycles(), Clock::now()};
                      });
   cpu_ns_from_ = ProcessCpuNs();
   measured_from_ = Clock::now();
@@ -306,7 +311,8 @@ void Bench::EndMeasurement() {
           std::cerr << "lockbench: the cluster was unavailable at the end; the latencies and "
                        "errors omit the cycles that were still waiting\n";
         }
-        measurement_.server = ComputeServerCost(before_, {std::move(nodes), meter_.cycles()});
+        measurement_.server =
+            ComputeServerCost(before_, {std::move(nodes), meter_.cycles(), Clock::now()});
         Close();
       });
 }
@@ -334,10 +340,14 @@ void Bench::Report() {
     exit_status_ = kExitTestFailed;
     std::cerr << "lockbench: a lock had two owners at once, " << measurement_.two_owners
               << " times; unless an operator ended its holds with --now, this is a bug in lockd\n";
-  } else if (measurement_.release.count > 0) {
+  } else if (measurement_.release.count > 0 ||
+             (arguments_.workload == Workload::kIdle && measurement_.errors == 0)) {
     exit_status_ = kExitOk;
   } else if (!Failed(meter_.denial())) {
-    std::cerr << "lockbench: no cycle completed; check the cluster with lockctl status\n";
+    std::cerr << "lockbench: "
+              << (arguments_.workload == Workload::kIdle ? "idle holders lost their locks"
+                                                         : "no cycle completed")
+              << "; check the cluster with lockctl status\n";
   }
 }
 

@@ -5,9 +5,13 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "protocol/base/text.h"
 #include "protocol/limits.h"
 #include "tools/cli/help.h"
@@ -21,6 +25,8 @@ constexpr uint64_t kThreadsMax = 1'024;
 constexpr uint64_t kRateMax = 10'000'000;
 constexpr uint64_t kSecondsMax = 24 * 3'600;
 constexpr uint64_t kHeldMax = 10'000'000;
+// The most names of one request, with this prefix, stay below kNamesBytesMax.
+constexpr size_t kPrefixBytesMax = 200;
 constexpr int64_t kTenMinutesMs = 10 * 60'000;
 constexpr int64_t kHoldMsMax = 10'000;
 constexpr double kZipfMin = 0.01;
@@ -44,14 +50,21 @@ to the microsecond.
   lockbench --readers 90 --hold 1ms         readers and writers of one lock
   lockbench --locks-per-request 4           several locks, all or nothing
   lockbench --workload cached               an uncontended CachedLock
+  lockbench --workload session              short-lived programs
+  lockbench --api 127.0.0.1:7423            the HTTP API
+  lockbench --workload try                  tries of a busy lock
+  lockbench --workload idle                 what 300 idle holders cost
   lockbench --connections 5000 --rate 5000  thousands of connections
   lockbench --held 1000000 --snapshot       while a large state is saved
   lockbench --rate 1000 --timeline --seconds 60
                                             kill or restart nodes meanwhile
 
-To compare lockd with etcd, ZooKeeper, Redis and Valkey, see:
+The comparison with other services is a separate program, which no package
+includes. Build it in a checkout of lockd's source:
 
-  lockbench compare --help
+  cmake --preset release
+  cmake --build --preset release --target lockbench-compare
+  build/release/bin/lockbench compare --help
 
 If lockbench runs on the same machine as the nodes, it competes with them for CPU.)";
 constexpr char kStatuses[] =
@@ -61,17 +74,36 @@ Exit status:
   0  success, even if --rate was not kept
   1  a lock had two owners at once
   2  usage error, or too few file descriptors or threads
-  3  the cluster is unavailable at the start, or no cycle completed
+  3  the cluster is unavailable at the start, no cycle completed, or an idle
+     holder lost its lock
   4  denied by the policy)";
 
 std::string TakeWorkload(const std::string& text, Workload* workload) {
-  for (const Workload known : {Workload::kUncontended, Workload::kContended, Workload::kCached}) {
-    if (ToString(known) != text) continue;
-    *workload = known;
-    return "";
+  const auto found = absl::c_find(kWorkloadNames, text);
+  if (found == kWorkloadNames.end()) {
+    return absl::StrCat("\"", EscapeName(text),
+                        "\" is not a workload; allowed: ", absl::StrJoin(kWorkloadNames, ", "));
   }
-  return absl::StrCat("\"", EscapeName(text),
-                      "\" is not a workload; allowed: uncontended, contended, cached");
+  *workload = static_cast<Workload>(found - kWorkloadNames.begin());
+  return "";
+}
+
+std::string TakeApi(const std::string& list, std::vector<HostPort>* api) {
+  api->clear();
+  for (const absl::string_view text : absl::StrSplit(list, ',', absl::SkipEmpty())) {
+    const absl::StatusOr<HostPort> address = ParseHostPort(text);
+    if (!address.ok()) return std::string(address.status().message());
+    api->push_back(*address);
+  }
+  return api->empty() ? "the list is empty; give HOST:PORT of a node's --api-listen" : "";
+}
+
+std::string TakePrefix(const std::string& text, std::string* prefix) {
+  const absl::StatusOr<std::string> bytes = UnescapeName(text);
+  if (!bytes.ok()) return std::string(bytes.status().message());
+  *prefix = *bytes;
+  if (prefix->size() <= kPrefixBytesMax) return "";
+  return absl::StrCat(prefix->size(), " bytes are too many; allowed: 0..", kPrefixBytesMax);
 }
 
 std::string TakeZipf(const std::string& text, double* zipf) {
@@ -82,13 +114,24 @@ std::string TakeZipf(const std::string& text, double* zipf) {
 
 void AddWorkloadFlags(CLI::App& app, Arguments& arguments) {
   app.option_defaults()->group("Workload");
-  cli::AddText(app, "--workload", "NAME",
-               "uncontended (default): each client has its own keys; contended: all clients share "
-               "the keys; cached: threads use CachedLock, and compete if --connections is above 1",
-               [&](const std::string& text) { return TakeWorkload(text, &arguments.workload); });
+  cli::AddText(
+      app, "--workload", "NAME",
+      "uncontended (default): each client has its own keys; contended: all clients share "
+      "the keys; cached: threads use CachedLock, and compete if --connections is above 1; "
+      "session: a new client for each cycle; http: cycles through --api; try: tries of held "
+      "locks; read: linearizable reads of held locks; idle: each session only holds a lock",
+      [&](const std::string& text) { return TakeWorkload(text, &arguments.workload); });
+  cli::AddText(app, "--api", "HOST:PORT,...",
+               "use the HTTP API at these addresses, without TLS, for the workloads http, try and "
+               "read; makes http the default workload",
+               [&](const std::string& list) { return TakeApi(list, &arguments.api); });
+  cli::AddText(app, "--prefix", "TEXT",
+               "start all lock names with this text, such as a prefix that the policy allows; a "
+               "random part follows, so that runs do not collide",
+               [&](const std::string& text) { return TakePrefix(text, &arguments.prefix); });
   cli::AddCount(app, "--keys", &arguments.keys, 1, kKeysMax,
-                "number of lock names to choose from at random; default 16 per client if "
-                "uncontended, otherwise 1, or 1000 with --zipf or --locks-per-request");
+                "number of lock names to choose from at random; default 16 per client, but if "
+                "contended or cached 1, or 1000 with --zipf or --locks-per-request");
   cli::AddText(app, "--zipf", "S",
                absl::StrCat("choose key k with a probability proportional to 1/k^S, typically with "
                             "S = 0.99; makes contended the default workload (",
@@ -108,17 +151,18 @@ void AddLoadFlags(CLI::App& app, Arguments& arguments) {
   app.option_defaults()->group("Load");
   cli::AddCount(app, "--in-flight", &arguments.in_flight, 1, kInFlightMax,
                 "number of logical clients across all connections; default 64, with --rate the "
-                "larger of 1024 and --connections, and one per connection if cached");
+                "larger of 1024 and --connections, one per connection if cached, and 1 for "
+                "session, http, try and read");
   cli::AddCount(app, "--threads", &arguments.threads, 1, kThreadsMax,
                 "use the blocking API: this many threads share a BlockingClient, and each locks "
                 "and unlocks a Lockable; not with --in-flight, --rate, --readers, "
                 "--locks-per-request or --timeline");
   app.add_flag("--acquire", arguments.uses_acquire,
                "with --threads, call BlockingClient::Acquire instead of locking a Lockable");
-  cli::AddCount(
-      app, "--connections", &arguments.connections, 1, kConnectionsMax,
-      "number of sessions, each with its own connection; those beyond --in-flight stay "
-      "idle; default the smaller of 8 and --in-flight, and 1 with --threads or if cached");
+  cli::AddCount(app, "--connections", &arguments.connections, 1, kConnectionsMax,
+                "number of sessions, each with its own connection; those beyond --in-flight stay "
+                "idle; default the smaller of 8 and --in-flight, 1 with --threads or if cached, "
+                "and 300 if idle");
   cli::AddCount(app, "--rate", &arguments.rate, 1, kRateMax,
                 "start this many evenly spaced cycles per second (open loop), and measure latency "
                 "from when each was due");

@@ -19,7 +19,8 @@ int ExecCompare(char** words) {
   const int error = errno;
   std::cerr
       << "lockbench: " << program << ": " << std::strerror(error)
-      << "; build it in a checkout: cmake --build --preset release --target lockbench-compare\n";
+      << "; no package includes the comparison, so build it in a checkout of lockd's source: "
+         "cmake --preset release && cmake --build --preset release --target lockbench-compare\n";
   return error == ENOENT ? kExitNotFound : kExitNotRunnable;
 }
 

@@ -14,12 +14,15 @@ std::string CheckDescriptors(const Arguments& arguments, uint64_t limit) {
   const uint64_t nodes = std::max<uint64_t>(kNodesAssumed, arguments.client.endpoints.size());
   const uint64_t others =
       kOfTheProcess + kForEachNode * nodes + HeldLocks::SessionsFor(arguments.held);
-  const uint64_t needed = arguments.connections + others;
+  // A program may have an event loop of its own, and dial all nodes at once.
+  const bool has_programs = HasPrograms(arguments.workload);
+  const uint64_t each = has_programs ? 5 + nodes : 1;
+  const uint64_t needed = each * arguments.connections + others;
   if (needed <= limit) return "";
-  return absl::StrCat("--connections ", arguments.connections, " needs ", needed,
-                      " file descriptors, and this process may open ", limit,
-                      "; raise the hard limit (ulimit -Hn)",
-                      limit > others ? absl::StrCat(", or use at most ", limit - others) : "");
+  return absl::StrCat(
+      has_programs ? "--in-flight " : "--connections ", arguments.connections, " needs ", needed,
+      " file descriptors, and this process may open ", limit, "; raise the hard limit (ulimit -Hn)",
+      limit >= others + each ? absl::StrCat(", or use at most ", (limit - others) / each) : "");
 }
 
 }  // namespace lockd::lockbench

@@ -36,6 +36,7 @@ void Progress::Begin(Time now) {
 }
 
 void Progress::Show(Time now) {
+  const LatencySummary recent = meter_.TakeRecent();
   if (arguments_.timeline) {
     ShowIntervals(now);
     return;
@@ -43,9 +44,12 @@ void Progress::Show(Time now) {
   const std::chrono::duration<double> since_last = now - std::exchange(last_shown_, now);
   const std::chrono::duration<double> since_begin = now - began_;
   const uint64_t cycles = meter_.cycles() - std::exchange(cycles_shown_, meter_.cycles());
-  ShowLine(absl::StrFormat("%4.0f s of %d: %.0f cycles/s, %d errors", since_begin.count(),
+  const std::string latencies =
+      recent.count > 0 ? absl::StrFormat("p50 %d us, p99 %d us, ", recent.p50_us, recent.p99_us)
+                       : "";
+  ShowLine(absl::StrFormat("%4.0f s of %d: %.0f cycles/s, %s%d errors", since_begin.count(),
                            arguments_.seconds, static_cast<double>(cycles) / since_last.count(),
-                           meter_.errors()));
+                           latencies, meter_.errors()));
 }
 
 void Progress::End(Time now) {
@@ -54,7 +58,7 @@ void Progress::End(Time now) {
 }
 
 void Progress::ShowLine(const std::string& line) {
-  std::cerr << (is_terminal_ ? "\r" + line + "   " : line + "\n") << std::flush;
+  std::cerr << (is_terminal_ ? absl::StrFormat("\r%-79s", line) : line + "\n") << std::flush;
   is_line_open_ = is_terminal_;
 }
 

@@ -23,7 +23,7 @@ class Progress {
 
   void ShowHeld(uint64_t acquired);
   void Begin(Time now);
-  // Prints the rate since the last call or, with --timeline, the intervals that have ended since.
+  // Prints the rate and the latencies since the last call or, with --timeline, the intervals that have ended since.
   void Show(Time now);
   void End(Time now);  // call this after the meter has ended its measurement
 

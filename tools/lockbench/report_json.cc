@@ -46,7 +46,7 @@ Json NumberOrNull(const std::optional<uint64_t>& number) {
   return number.has_value() ? Json(*number) : Json(nullptr);
 }
 
-Json SecondsOrNull(const std::optional<double>& value) {
+Json RoundedOrNull(const std::optional<double>& value) {
   return value.has_value() ? Json(Rounded(*value, 6)) : Json(nullptr);
 }
 
@@ -115,9 +115,10 @@ void AddDetails(const Arguments& arguments, const Measurement& measurement, Json
   const bool has_readers = arguments.readers_percent > 0;
   add_if("threads", arguments.threads > 0, arguments.threads);
   add_if("acquire", arguments.uses_acquire, true);
+  add_if("api", !arguments.api.empty(), true);
   add_if("zipf", arguments.zipf > 0, arguments.zipf);
   add_if("first_error", !measurement.first_error.empty(), EscapeName(measurement.first_error));
-  add_if("two_owners", arguments.workload != Workload::kUncontended, measurement.two_owners);
+  add_if("two_owners", Competes(arguments.workload), measurement.two_owners);
   add_if("hand_over_us", arguments.workload == Workload::kContended, ToJson(measurement.hand_over));
   add_if("hand_overs", arguments.workload == Workload::kContended, measurement.hand_over.count);
   add_if("reads", has_readers, measurement.read_acquire.count);
@@ -143,12 +144,17 @@ Json ToJson(const Arguments& arguments, const Measurement& measurement) {
                {"cycles_per_s", Rounded(measurement.CyclesPerSecond(), 1)},
                {"errors", measurement.errors},
                {"acquire_us", ToJson(measurement.acquire)},
-               {"release_us", ToJson(measurement.release)},
-               {"server_cpu_s_per_1000", SecondsOrNull(server.cpu_s_per_1000)},
+               {"release_us",
+                ToJson(IsOneCall(arguments.workload) ? LatencySummary{} : measurement.release)},
+               {"server_cpu_s_per_1000", RoundedOrNull(server.cpu_s_per_1000)},
+               {"commits_per_cycle", RoundedOrNull(server.commits.per_cycle)},
+               {"commits_per_s", RoundedOrNull(server.commits.per_s)},
+               {"written_bytes_per_cycle", RoundedOrNull(server.written_bytes.per_cycle)},
+               {"written_bytes_per_s", RoundedOrNull(server.written_bytes.per_s)},
                {"server_rss_bytes", NumberOrNull(server.rss_bytes)},
                {"server_longest_turn_cpu_us", NumberOrNull(server.longest_turn_cpu_us)},
                {"server_longest_turn_wall_us", NumberOrNull(server.longest_turn_wall_us)},
-               {"client_cpu_s_per_1000", SecondsOrNull(measurement.ClientCpuPer1000())},
+               {"client_cpu_s_per_1000", RoundedOrNull(measurement.ClientCpuPer1000())},
                {"cycles", measurement.Cycles()},
                {"elapsed_s", Rounded(measurement.elapsed_s, 3)},
                {"held", arguments.held},

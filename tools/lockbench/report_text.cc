@@ -25,6 +25,10 @@ std::string Line(absl::string_view what, const LatencySummary& summary) {
 }
 
 std::string Title(const Arguments& arguments, const Measurement& measurement) {
+  if (arguments.workload == Workload::kIdle) {
+    return absl::StrFormat("idle, %d sessions that hold a lock, %d held, %.1f s\n",
+                           arguments.connections, arguments.held, measurement.elapsed_s);
+  }
   const bool is_blocking = arguments.threads > 0 && arguments.workload != Workload::kCached;
   std::string text = absl::StrFormat("%s, %s%d %s on %d connections", ToString(arguments.workload),
                                      arguments.rate > 0 ? "up to " : "", arguments.in_flight,
@@ -32,6 +36,7 @@ std::string Title(const Arguments& arguments, const Measurement& measurement) {
   if (arguments.connections > arguments.in_flight) {
     absl::StrAppend(&text, " (", arguments.connections - arguments.in_flight, " idle)");
   }
+  if (!arguments.api.empty()) text += " to the HTTP API";
   absl::StrAppend(&text, ", ", arguments.keys, " keys");
   if (arguments.zipf > 0) absl::StrAppend(&text, " (Zipf ", arguments.zipf, ")");
   if (arguments.locks_per_request > 1) {
@@ -63,14 +68,17 @@ std::string Counts(const Arguments& arguments, const Measurement& measurement) {
 }
 
 std::string LatencyLines(const Arguments& arguments, const Measurement& measurement) {
-  std::string text = Line("acquire", measurement.acquire);
+  if (arguments.workload == Workload::kIdle) return "";
+  const bool is_one_call = IsOneCall(arguments.workload);
+  std::string text =
+      Line(is_one_call ? ToString(arguments.workload) : "acquire", measurement.acquire);
   if (arguments.rate > 0) text += Line("  backlog", measurement.start_delay);
   if (arguments.readers_percent > 0) {
     absl::StrAppend(&text, Line("  readers", measurement.read_acquire),
                     Line("  writers", measurement.write_acquire));
   }
   if (arguments.workload == Workload::kContended) text += Line("hand-over", measurement.hand_over);
-  text += Line("release", measurement.release);
+  if (!is_one_call) text += Line("release", measurement.release);
   if (measurement.snapshot.has_value()) {
     const SnapshotMeasurement& snapshot = *measurement.snapshot;
     absl::StrAppendFormat(&text, "while all nodes took a snapshot of %d MiB, in %.1f s:\n",
@@ -80,13 +88,23 @@ std::string LatencyLines(const Arguments& arguments, const Measurement& measurem
   return text;
 }
 
+std::string Describe(const Growth& growth, int digits) {
+  if (!growth.per_s.has_value()) return "unknown";
+  const std::string rate = absl::StrFormat("%.*f/s", digits, *growth.per_s);
+  return growth.per_cycle.has_value()
+             ? absl::StrFormat("%.*f per cycle, %s", digits, *growth.per_cycle, rate)
+             : rate;
+}
+
 std::string Costs(const Measurement& measurement) {
   const auto shown_cpu = [](const std::optional<double>& cpu_s) {
     return cpu_s.has_value() ? absl::StrFormat("%.4f s", *cpu_s) : std::string("unknown");
   };
   const ServerCost& server = measurement.server;
   std::string text = absl::StrCat(
-      "CPU for 1,000 cycles: all nodes ", shown_cpu(server.cpu_s_per_1000), ", lockbench ",
+      "commits: ", Describe(server.commits, 2),
+      "\nbytes written by a node: ", Describe(server.written_bytes, 0),
+      "\nCPU for 1,000 cycles: all nodes ", shown_cpu(server.cpu_s_per_1000), ", lockbench ",
       shown_cpu(measurement.ClientCpuPer1000()), "\nmemory of all nodes: ",
       server.rss_bytes.has_value() ? absl::StrCat(*server.rss_bytes / kMiB, " MiB") : "unknown",
       "\n");

@@ -104,6 +104,7 @@ TEST(LockbenchCommandLine, TakesEveryExampleOfItsHelp) {
     ++examples;
   }
   EXPECT_GE(examples, 10);
+  EXPECT_THAT(help, HasSubstr("--target lockbench-compare\n"));
   EXPECT_THAT(help, HasSubstr("lockbench compare --help"));
 }
 
@@ -147,6 +148,18 @@ TEST(LockbenchCommandLine, MistakesAreExplainedInOneLine) {
       {{"--threads", "2", "--timeline"}, {"--timeline", "--threads"}},
       {{"--threads", "4", "--keys", "3"}, {"--keys", "4.."}},
       {{"--threads", "257", "--workload", "cached"}, {"--threads", "1..256"}},
+      {{"--workload", "http"}, {"needs --api"}},
+      {{"--api", "nowhere"}, {"--api", "nowhere"}},
+      {{"--api", ","}, {"--api", "empty"}},
+      {{"--api", "a:1", "--workload", "session"}, {"--api", "session"}},
+      {{"--api", "a:1", "--workload", "contended"}, {"--api", "contended"}},
+      {{"--workload", "session", "--rate", "5"}, {"--rate", "session"}},
+      {{"--workload", "session", "--in-flight", "257"}, {"--in-flight", "1..256"}},
+      {{"--workload", "try", "--hold", "1s"}, {"--hold", "try"}},
+      {{"--workload", "read", "--zipf", "1"}, {"--zipf", "read"}},
+      {{"--workload", "idle", "--in-flight", "1"}, {"--in-flight", "idle"}},
+      {{"--prefix", std::string(201, 'a')}, {"--prefix", "0..200"}},
+      {{"--prefix", "\\"}, {"--prefix"}},
       {{"--hold", "2s", "--seconds", "2"}, {"--hold", "--seconds"}},
       {{"--interval", "10ms", "--seconds", "3600"}, {"--interval", "36ms or more"}},
   };
@@ -261,6 +274,32 @@ TEST(ServerCost, ProcessorTimeIsUnknownWithoutAComparableLookBefore) {
     EXPECT_EQ(cost.cpu_s_per_1000, std::nullopt);
     EXPECT_EQ(cost.rss_bytes, 200u);
   }
+}
+
+TEST(ServerCost, CommitsAreThoseOfTheLeaderAndBytesTheMeanOfTheNodes) {
+  const auto node = [](uint64_t node_id, uint64_t commit_index, uint64_t written_bytes) {
+    cli::NodeReport report = Node(node_id, 100);
+    report.status->commit_index = commit_index;
+    if (written_bytes > 0) report.status->metrics = {{"process_written_bytes", written_bytes}};
+    return report;
+  };
+  ClusterLook before = {{node(1, 50, 1'000), node(2, 40, 1'000)}, 0};
+  ClusterLook after = {
+      {node(1, 70, 2'000), node(2, 69, 4'000)}, 10, before.time + std::chrono::seconds(4)};
+  Measurement measurement;
+  measurement.server = ComputeServerCost(before, after);
+  const Json json = ToJson(Parsed({}), measurement);
+  EXPECT_EQ(json["commits_per_cycle"], 2);
+  EXPECT_EQ(json["commits_per_s"], 5);
+  EXPECT_EQ(json["written_bytes_per_cycle"], 200);
+  EXPECT_EQ(json["written_bytes_per_s"], 500);
+
+  before.nodes[1] = node(2, 40, 0);  // an older version
+  after.nodes[1] = node(2, 69, 0);
+  after.cycles = 0;
+  measurement.server = ComputeServerCost(before, after);
+  EXPECT_THAT(ToText(Parsed({}), measurement),
+              HasSubstr("commits: 5.00/s\nbytes written by a node: unknown\n"));
 }
 
 // ---- Report

@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <csignal>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -52,7 +54,19 @@ class Workloads : public ::testing::Test {
     return report;
   }
 
-  Cluster cluster_{1};
+  // Returns the log entries and the cycles of a whole run. The report's own figure has rough edges,
+  // because the load continues while lockbench asks for the status.
+  std::pair<uint64_t, uint64_t> CommitsAndCycles(const Words& words) {
+    BlockingClient client(cluster_.client_options());
+    const uint64_t before = client.GetStatus(cluster_.endpoint(0))->commit_index;
+    const Json report = Measure(words);
+    EXPECT_TRUE(report["commits_per_cycle"].is_number());
+    return {client.GetStatus(cluster_.endpoint(0))->commit_index - before,
+            report["cycles"].get<uint64_t>()};
+  }
+
+  const std::string api_ = absl::StrCat("127.0.0.1:", PickPort());
+  Cluster cluster_{1, {"--api-listen", api_}};
 };
 
 TEST_F(Workloads, AnOpenLoopDoesNoMoreThanIsDue) {
@@ -153,6 +167,62 @@ TEST_F(Workloads, ACachedLockNeedsTheClusterOnlyWhenItIsWanted) {
   const Json in_turns = Measure({"--workload", "cached", "--connections", "2", "--hold", "1ms"});
   EXPECT_GT(in_turns["cached_grants"], 2);
   EXPECT_EQ(in_turns["two_owners"], 0);
+}
+
+TEST_F(Workloads, ACycleCommitsTwiceAndATryAtLeastOnce) {
+  const std::pair<Words, uint64_t> rows[] = {{{"--workload", "session"}, 2},
+                                             {{"--api", api_, "--prefix", "\"\\x5c\\xff"}, 2},
+                                             {{"--api", api_, "--workload", "try"}, 1}};
+  for (const auto& [words, commits_min] : rows) {
+    const auto [commits, cycles] = CommitsAndCycles(words);
+    EXPECT_GE(commits, commits_min * cycles) << words.back();
+  }
+}
+
+TEST_F(Workloads, TriesAndReadsHaveNoRelease) {
+  for (const Words& words :
+       {Words{"--workload", "try", "--in-flight", "2"}, Words{"--workload", "read"},
+        Words{"--workload", "read", "--api", api_, "--prefix", "a &/../"}}) {
+    const Json report = Measure(words);
+    EXPECT_GT(report["acquire_us"]["p50"], 0);
+    EXPECT_TRUE(report["release_us"]["p50"].is_null());
+  }
+}
+
+TEST_F(Workloads, EachCycleOfAShortLivedProgramHasANewSession) {
+  Process bench = StartBench(cluster_, {"--workload", "session", "--hold", "100ms", "--prefix",
+                                        "mine/", "--seconds", "600"});
+  EXPECT_THAT(bench.AwaitError(" us, p99 "), HasSubstr("cycles/s, p50 "));
+  BlockingClient client(cluster_.client_options());
+  std::set<SessionId> sessions;
+  EXPECT_TRUE(Eventually([&] {
+    const auto locks = client.ListLocks("mine/b");
+    if (locks.ok() && !locks->empty()) sessions.insert(locks->front().session_id);
+    return sessions.size() == 3;
+  }));
+}
+
+TEST_F(Workloads, AnIdleHolderThatLosesItsLockFailsTheRun) {
+  Process quiet = StartBench(cluster_, {"--workload", "idle", "--connections", "1"});
+  EXPECT_TRUE(ReportOf(quiet)["commits_per_s"].is_number());
+
+  Process bench =
+      StartBench(cluster_, {"--workload", "idle", "--connections", "2", "--seconds", "600"});
+  ASSERT_NE(bench.AwaitError("0 errors"), "");
+  BlockingClient client(cluster_.client_options());
+  const auto locks = client.ListLocks("b");
+  ASSERT_TRUE(locks.ok() && locks->size() == 2);
+  EXPECT_NE(locks->front().session_id, locks->back().session_id);
+  ASSERT_TRUE(client.EndSession(locks->front().session_id).ok());
+  ASSERT_NE(bench.AwaitError("1 errors"), "");
+  bench.Signal(SIGINT);
+  EXPECT_EQ(bench.Await(), 3);
+}
+
+TEST_F(Workloads, AWrongAddressOfTheApiFailsAtTheStart) {
+  Process bench = StartBench(cluster_, {"--api", absl::StrCat(api_, ",", cluster_.endpoint(0))});
+  EXPECT_EQ(bench.Await(), 3);
+  EXPECT_THAT(bench.error(), HasSubstr("--api " + cluster_.endpoint(0)));
 }
 
 TEST_F(Workloads, AsManyConnectionsWorkAsTheLimitOfDescriptorsIsSaidToAllow) {

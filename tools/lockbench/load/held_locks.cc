@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "tools/lockbench/load/sessions.h"
 
 namespace lockd::lockbench {
 namespace {
@@ -53,7 +54,7 @@ void HeldLocks::OpenNext() {
 void HeldLocks::AcquireMore() {
   const uint64_t end = std::min(count_, sessions_.size() * kLocksPerSession);
   while (asked_ < end && asked_ - locks_.size() < kInFlightMax) {
-    sessions_.back().Acquire(absl::StrCat(prefix_, "held/", asked_++), AcquireOptions{},
+    sessions_.back().Acquire(absl::StrCat(prefix_, asked_++), AcquireOptions{},
                              [this](AcquireResult result) { OnAcquired(std::move(result)); });
   }
 }
@@ -75,17 +76,7 @@ void HeldLocks::OnAcquired(AcquireResult result) {
 }
 
 void HeldLocks::Close(absl::AnyInvocable<void()> done) {
-  closed_ = std::move(done);
-  closing_ = sessions_.size();
-  if (closing_ == 0) {
-    std::exchange(closed_, nullptr)();
-    return;
-  }
-  for (const Session& session : sessions_) {
-    session.Close([this](const absl::Status&) {
-      if (--closing_ == 0) std::exchange(closed_, nullptr)();
-    });
-  }
+  CloseAll(sessions_, std::move(done));
 }
 
 }  // namespace lockd::lockbench

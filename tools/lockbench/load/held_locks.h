@@ -1,7 +1,7 @@
 // HeldLocks: locks that are acquired before a measurement and held to its end, so that the state of
 // the cluster is as large as one likes.
 //
-// They belong to sessions of their own, with names that no logical client of the load draws.
+// They belong to sessions of their own, and their names are the prefix and a number from 0.
 //
 // Threading: loop only. Outlives the run of the io_context.
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_HELD_LOCKS_H_
@@ -49,8 +49,6 @@ class HeldLocks {
   std::vector<DistributedLock> locks_;
   uint64_t asked_ = 0;
   absl::AnyInvocable<void(absl::Status)> acquired_;
-  absl::AnyInvocable<void()> closed_;
-  size_t closing_ = 0;
 };
 
 }  // namespace lockd::lockbench

@@ -6,7 +6,7 @@
 namespace lockd::lockbench {
 
 KeyChooser::KeyChooser(const Arguments& arguments, uint64_t seed)
-    : are_keys_shared_(arguments.workload != Workload::kUncontended),
+    : are_keys_shared_(Competes(arguments.workload)),
       keys_(arguments.keys),
       clients_(arguments.in_flight),
       readers_percent_(arguments.readers_percent),

@@ -1,8 +1,8 @@
 // KeyChooser: picks the keys and the mode of each cycle. A key is a number, and a lock name is a
 // prefix followed by a key.
 //
-// In the uncontended workload, client c of n uses the keys c, c + n, c + 2n, ... In the other
-// workloads, every client draws from all keys.
+// If the clients compete, each draws from all keys. Otherwise client c of n uses the keys c, c + n,
+// c + 2n, ...
 //
 // Threading: pure value.
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_KEY_CHOOSER_H_

@@ -1,5 +1,6 @@
 #include "tools/lockbench/load/sessions.h"
 
+#include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -19,6 +20,20 @@ SessionOptions LoadSessionOptions() {
   options.owner_id = "lockbench";
   options.ttl = kTtl;
   return options;
+}
+
+void CloseAll(const std::vector<Session>& sessions, absl::AnyInvocable<void()> done) {
+  if (sessions.empty()) return done();
+  struct Closing {
+    size_t left;
+    absl::AnyInvocable<void()> done;
+  };
+  const auto closing = std::make_shared<Closing>(Closing{sessions.size(), std::move(done)});
+  for (const Session& session : sessions) {
+    session.Close([closing](const absl::Status&) {
+      if (--closing->left == 0) closing->done();
+    });
+  }
 }
 
 Sessions::Sessions(boost::asio::io_context& context, Client& client, size_t count,
@@ -59,13 +74,10 @@ absl::Status Sessions::Explained(const absl::Status& failure) const {
 void Sessions::Close(absl::AnyInvocable<void()> done) {
   is_closed_ = true;
   rest_timer_.cancel();
-  closed_ = std::move(done);
-  closing_ = connections_.size();
-  for (const Connection& connection : connections_) {
-    connection.session.Close([this](const absl::Status&) {
-      if (--closing_ == 0) std::exchange(closed_, nullptr)();
-    });
-  }
+  std::vector<Session> sessions;
+  sessions.reserve(connections_.size());
+  for (const Connection& connection : connections_) sessions.push_back(connection.session);
+  CloseAll(sessions, std::move(done));
 }
 
 void Sessions::Rest(uint32_t client) {

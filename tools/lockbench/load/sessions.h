@@ -24,6 +24,8 @@ namespace lockd::lockbench {
 inline constexpr std::chrono::milliseconds kRestAfterFailure{20};
 
 [[nodiscard]] SessionOptions LoadSessionOptions();
+// Closes the sessions, and then calls `done`. Their handlers must all run on the loop.
+void CloseAll(const std::vector<Session>& sessions, absl::AnyInvocable<void()> done);
 
 class Sessions {
  public:
@@ -65,8 +67,6 @@ class Sessions {
   absl::AnyInvocable<void(absl::Status)> opened_;
   size_t next_to_open_ = 0;
   size_t open_ = 0;
-  absl::AnyInvocable<void()> closed_;
-  size_t closing_ = 0;
   bool is_closed_ = false;
 };
 

@@ -60,6 +60,33 @@ class ThreadLoad::Acquired {
   AcquireResult result_;
 };
 
+// One cycle of a Program.
+class ThreadLoad::ProgramCycle {
+ public:
+  ProgramCycle(Workload workload, Program& program, std::string name, Sections& sections)
+      : workload_(workload), program_(program), name_(std::move(name)), sections_(sections) {}
+
+  absl::Status Acquire() {
+    if (workload_ == Workload::kRead) return program_.Read(name_);
+    absl::Status status = program_.Acquire(name_);
+    if (workload_ != Workload::kTry) return status;
+    if (!status.ok()) return absl::IsAlreadyExists(status) ? absl::OkStatus() : status;
+    program_.Release().IgnoreError();
+    return absl::AbortedError("a try was granted, so the lock's holder has lost it");
+  }
+  void unlock() {  // NOLINT(readability-identifier-naming): as in a mutex
+    if (IsOneCall(workload_)) return;
+    absl::Status status = program_.Release();
+    if (!status.ok()) sections_.failures.push_back(std::move(status));
+  }
+
+ private:
+  const Workload workload_;
+  Program& program_;
+  const std::string name_;
+  Sections& sections_;
+};
+
 ThreadLoad::ThreadLoad(boost::asio::io_context& context, const Arguments& arguments, Meter& meter,
                        std::string prefix, uint64_t seed)
     : context_(context),
@@ -77,6 +104,19 @@ ThreadLoad::~ThreadLoad() {
 }
 
 void ThreadLoad::Open(absl::AnyInvocable<void(absl::Status)> done) {
+  if (HasPrograms(arguments_.workload)) {
+    // One cycle at each address shows a wrong one before the load starts.
+    absl::Status status;
+    for (uint32_t client = 0; status.ok() && client < std::max<size_t>(arguments_.api.size(), 1);
+         ++client) {
+      const std::unique_ptr<Program> program = NewProgram(client);
+      status = arguments_.workload == Workload::kRead ? program->Read(prefix_)
+                                                      : program->Acquire(prefix_);
+      if (status.ok() && arguments_.workload != Workload::kRead) status = program->Release();
+    }
+    done(status);
+    return;
+  }
   if (arguments_.uses_acquire) {
     const AcquireResult first = client_.Acquire(LockName(prefix_, 0));
     first_own_session_ = first.lock.id().session_id;
@@ -158,13 +198,22 @@ Load::Clock::time_point ThreadLoad::RunCycle(Lock& lock, uint64_t key, Clock::ti
     const Clock::time_point released = resource->released.exchange(done);
     if (released > began) sections.hand_overs.push_back(granted - released);
   }
+  const size_t failures = sections.failures.size();
   lock.unlock();
   const Clock::time_point ended = Clock::now();
-  sections.Add(granted - began, ended - done);
+  if (sections.failures.size() == failures) sections.Add(granted - began, ended - done);
   return ended;
 }
 
+std::unique_ptr<Program> ThreadLoad::NewProgram(uint32_t client) const {
+  if (!arguments_.api.empty())
+    return NewHttpProgram(arguments_.api[client % arguments_.api.size()]);
+  return NewLibraryProgram(WithLoadSession(arguments_.client), stop_acquires_.get_token());
+}
+
 void ThreadLoad::Work(uint32_t client) {
+  const std::unique_ptr<Program> program =
+      HasPrograms(arguments_.workload) ? NewProgram(client) : nullptr;
   KeyChooser chooser(arguments_, seed_ + client);
   const uint64_t session = client % arguments_.connections;
   Sections sections;
@@ -178,6 +227,9 @@ void ThreadLoad::Work(uint32_t client) {
         const FencingToken token = cached.lock.token();
         if (std::exchange(cached.token, token) != token) ++sections.grants;
       });
+    } else if (program != nullptr) {
+      ProgramCycle cycle(arguments_.workload, *program, LockName(prefix_, key), sections);
+      now = RunCycle(cycle, key, now, sections, [] {});
     } else if (arguments_.uses_acquire) {
       Acquired acquired(*this, LockName(prefix_, key));
       now = RunCycle(acquired, key, now, sections, [] {});

@@ -1,5 +1,6 @@
 // ThreadLoad: each logical client is a thread that locks and unlocks a Lockable, or with --acquire
 // calls BlockingClient::Acquire. In the workload kCached, each session instead represents a process and has its own CachedLock for every key.
+// In the workloads with programs, each thread instead has a Program.
 //
 // Waking the event loop would distort the cost of a cycle, so each thread keeps its own counts, and
 // the loop collects them every few milliseconds. Lost sessions are not replaced.
@@ -13,6 +14,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -24,6 +26,7 @@
 #include "protocol/base/mutex.h"
 #include "tools/lockbench/arguments.h"
 #include "tools/lockbench/load/load.h"
+#include "tools/lockbench/load/programs.h"
 #include "tools/lockbench/measure/meter.h"
 
 namespace lockd::lockbench {
@@ -46,6 +49,7 @@ class ThreadLoad final : public Load {
     FencingToken token;
   };
   class Acquired;
+  class ProgramCycle;
   // The resource that a lock protects. It has its own cache line to avoid false sharing.
   struct alignas(64) Resource {
     std::atomic<uint32_t> users{0};
@@ -53,6 +57,7 @@ class ThreadLoad final : public Load {
   };
 
   void CollectLater() ABSL_LOCKS_EXCLUDED(mutex_);
+  [[nodiscard]] std::unique_ptr<Program> NewProgram(uint32_t client) const;
   void Work(uint32_t client) ABSL_LOCKS_EXCLUDED(mutex_);
   // Locks, calls `on_grant`, holds and unlocks. Returns the time at which the cycle ended.
   template <typename Lock, typename OnGrant>

@@ -69,15 +69,23 @@ void Meter::Add(Time now, const Sections& sections) {
   cached_grants_ += sections.grants;
   for (const Duration latency : sections.hand_overs) HandedOver(latency);
   part_->acquire.RecordZeros(sections.quick);
+  recent_.RecordZeros(sections.quick);
   part_->release.RecordZeros(sections.quick);
   for (const Sections::Slow& slow : sections.slow) {
     part_->acquire.Record(slow.lock.count());
+    recent_.Record(slow.lock.count());
     part_->release.Record(slow.unlock.count());
   }
 }
 
 void Meter::Note(Time now, const NodeEvent& event) {
   if (is_measuring_) timeline_->Note(now - began_, event);
+}
+
+LatencySummary Meter::TakeRecent() {
+  const LatencySummary summary = recent_.Summarize();
+  recent_.Clear();
+  return summary;
 }
 
 const std::vector<Interval>& Meter::IntervalsAt(Time now) {

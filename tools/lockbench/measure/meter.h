@@ -61,6 +61,7 @@ class Meter {
   void Granted(Time now, Duration latency, LockMode mode) {
     if (!is_measuring_) return;
     part_->acquire.Record(latency.count());
+    recent_.Record(latency.count());
     if (has_details_) AddDetailsOfGrant(now, latency, mode);
   }
   void HandedOver(Duration latency);
@@ -79,6 +80,8 @@ class Meter {
   [[nodiscard]] uint64_t errors() const { return errors_; }
   // Returns the last PermissionDenied error, or OK if the policy has denied no lock.
   [[nodiscard]] const absl::Status& denial() const { return denial_; }
+  // Returns the latencies of the acquires since the last call.
+  [[nodiscard]] LatencySummary TakeRecent();
   // Returns the intervals that have ended by `now`. Requires a timeline.
   [[nodiscard]] const std::vector<Interval>& IntervalsAt(Time now);
   // Fills in the counts and latencies, including those of `measurement->snapshot` if it is set.
@@ -101,6 +104,7 @@ class Meter {
   uint64_t cached_grants_ = 0;
   absl::Status first_error_;
   absl::Status denial_;
+  LatencyRecorder recent_;
   Latencies usual_;
   Latencies snapshot_;
   Latencies* part_ = &usual_;
