@@ -186,7 +186,7 @@ job_browser() {
 
 job_compare() {
   local group
-  for group in compare valkey go java; do tools/install_packages "$group"; done
+  for group in compare valkey postgresql go java; do tools/install_packages "$group"; done
   build_programs lockbench-compare
   tests/tools/lockbench/compare/resume.sh build/release/bin
   tests/tools/lockbench/compare/profiles.sh build/release/bin

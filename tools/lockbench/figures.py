@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Measures lockd beside etcd, ZooKeeper, Redis and Valkey, and writes the results into the manual.
+"""Measures lockd beside etcd, ZooKeeper, Redis, Valkey and PostgreSQL, and writes the results into the manual.
 
     tools/lockbench/figures.py             installs, builds, measures and writes; run it on an idle machine
     tools/lockbench/figures.py --render    writes the pages again from the saved results
@@ -37,7 +37,7 @@ def save(path: Path, text: str) -> None:
 
 
 def install_and_build() -> None:
-    for group in ("build", "compare", "valkey"):
+    for group in ("build", "compare", "valkey", "postgresql"):
         subprocess.run(["tools/install_packages", group], cwd=ROOT, check=True)
     output_of("cmake", "--preset", "release")
     subprocess.run(["cmake", "--build", "--preset", "release", f"-j{os.cpu_count()}", "--target", "lockbench-compare", "lockctl"],
@@ -51,14 +51,15 @@ def versions(programs: Path) -> str:
         "ZooKeeper": output_of("java", "-cp", ZOOKEEPER, "org.apache.zookeeper.Version"),
         "Redis": output_of("redis-server", "--version"),
         "Valkey": output_of("valkey-server", "--version"),
+        "PostgreSQL": output_of("postgres", "--version"),
     }
-    return ", ".join(name + " " + re.findall(r"\d+\.\d+\.\d+", text)[0] for name, text in outputs.items())
+    return ", ".join(name + " " + re.findall(r"\d+(?:\.\d+)+", text)[0] for name, text in outputs.items())
 
 
 def measure(programs: Path, out: Path, options: argparse.Namespace) -> None:
     """Makes the measurements that are missing in `out`."""
-    # Valkey's folder comes last, because it also has a program named redis-server.
-    os.environ["PATH"] += f":{ROOT}/build/valkey/bin"
+    # The system may have other versions of etcd and PostgreSQL. Valkey's folder comes last, because it also has a redis-server.
+    os.environ["PATH"] = f"{ROOT}/build/etcd/usr/bin:{ROOT}/build/postgresql/bin:{os.environ['PATH']}:{ROOT}/build/valkey/bin"
     os.environ.update(LOCKD_BIN=str(programs), PYTHONPATH=f"{ROOT}/client/python:{ROOT}/tests/client/python")
     length = [f"--rounds={options.rounds}", f"--seconds={options.seconds:g}"]
     # An election on a busy machine fails a measurement. Resuming repeats only that one.
@@ -118,7 +119,7 @@ def main() -> None:
     parser.add_argument("--render", action="store_true", help="install, build and measure nothing")
     parser.add_argument("--programs", type=Path, help="use the programs in this folder, and install and build nothing")
     parser.add_argument("--pages", type=Path, default=ROOT, help="the checkout whose pages are written (default: this one)")
-    parser.add_argument("--rounds", type=int, default=9, help="measurements of each rate (default: 9)")
+    parser.add_argument("--rounds", type=int, default=7, help="measurements of each rate (default: 7)")
     parser.add_argument("--seconds", type=float, default=1, help="length of one measurement (default: 1)")
     parser.add_argument("--locks", type=int, default=1_000_000, help="locks held during the restart (default: 1000000)")
     parser.add_argument("--sessions", type=int, default=100_000, help="sessions that are renewed (default: 100000)")

@@ -11,7 +11,7 @@ lockd_library(lockd_compare_system
 
 lockd_library(lockd_compare_drivers
   SOURCES drivers/bare_driver.cc drivers/callers.cc drivers/ceiling_driver.cc drivers/driver.cc drivers/etcd_driver.cc
-          drivers/lockd_driver.cc drivers/lockd_raw_driver.cc drivers/redis_driver.cc
+          drivers/lockd_driver.cc drivers/lockd_raw_driver.cc drivers/postgres_driver.cc drivers/redis_driver.cc
           drivers/zookeeper_driver.cc
   DEPS lockd_client lockd_compare_system lockd_proto absl::flat_hash_map)
 
@@ -23,4 +23,4 @@ lockd_library(lockd_compare
 target_compile_definitions(lockd_compare PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
 
 lockd_program(lockbench-compare SOURCES main.cc DEPS lockd_compare)
-add_dependencies(lockbench-compare lockd lockbench)
+add_dependencies(lockbench-compare lockd lockctl lockbench)

@@ -163,7 +163,8 @@ std::variant<Arguments, cli::Ending> ParseCommandLine(int argc, const char* cons
       [&](const std::string& list) { return TakeCounts(list, kInFlightMax, settings.in_flight); });
   cli::AddText(
       app, "--threads", "N,...",
-      "numbers of threads for the workloads threads and lockable, and of requests in flight for "
+      "numbers of threads for the workloads threads, shared-session and lockable, and of requests "
+      "in flight for "
       "pipelined; default 1,16,256",
       [&](const std::string& list) { return TakeCounts(list, kCallersMax, settings.threads); });
   cli::AddDuration(app, "--seconds", &settings.measured,

@@ -19,9 +19,9 @@ constexpr uint64_t kWaitAofCallersMin = 16;
 
 bool MeasuresCommits(Workload workload) {
   using enum Workload;
-  return absl::c_linear_search(
-      std::array{kUncontended, kPipelined, kLockable, kThreads, kConnections, kContended, kRate},
-      workload);
+  return absl::c_linear_search(std::array{kUncontended, kPipelined, kLockable, kSharedSession,
+                                          kThreads, kConnections, kContended, kRate, kCommand},
+                               workload);
 }
 
 std::vector<uint64_t> LoadsOf(Workload workload, const Settings& settings) {
@@ -30,6 +30,7 @@ std::vector<uint64_t> LoadsOf(Workload workload, const Settings& settings) {
       return settings.in_flight;
     case Workload::kPipelined:
     case Workload::kLockable:
+    case Workload::kSharedSession:
     case Workload::kThreads:
       return settings.threads;
     case Workload::kConnections:
@@ -38,6 +39,8 @@ std::vector<uint64_t> LoadsOf(Workload workload, const Settings& settings) {
       return {16, 64};
     case Workload::kRate:
       return {kCyclesPerS};
+    case Workload::kCommand:
+      return {1};
     case Workload::kKeepAlive:
       return {256, 4'096};
     case Workload::kRenewal:
@@ -57,11 +60,16 @@ std::vector<uint64_t> LoadsOf(Workload workload, const Settings& settings) {
 // a particular driver: only the library follows a new leader, and only the raw driver controls when
 // a session is renewed.
 std::optional<Kind> RunnerOf(Workload workload, Kind kind) {
-  if (kind == Kind::kLockdSingle && !MeasuresCommits(workload)) return std::nullopt;
+  if ((kind == Kind::kLockdSingle || kind == Kind::kPostgres) && !MeasuresCommits(workload))
+    return std::nullopt;
   // WAITAOF blocks its connection, and can stall if one thread sends for all clients at once.
   if (kind == Kind::kValkeyReplicated && workload != Workload::kThreads) return std::nullopt;
   switch (workload) {
+    case Workload::kCommand:
+      if (kind == Kind::kEtcd) return kind;
+      [[fallthrough]];
     case Workload::kLockable:
+    case Workload::kSharedSession:
       if (!IsLockd(kind)) return std::nullopt;
       return kind == Kind::kLockdRaw ? Kind::kLockd : kind;
     case Workload::kPipelined:
@@ -150,9 +158,11 @@ Round RoundOfFigures(const Settings& settings, uint64_t number) {
   };
   for (const uint64_t threads : settings.threads) {
     add(Workload::kThreads, threads,
-        {kLockd, kValkeyReplicated, kLockdSingle, kValkey, kRedis, kEtcd, kZooKeeper});
-    add(Workload::kLockable, threads, {kLockd, kLockdSingle});
+        {kLockd, kValkeyReplicated, kLockdSingle, kValkey, kRedis, kEtcd, kZooKeeper, kPostgres});
+    add(Workload::kSharedSession, threads, {kLockd});
+    add(Workload::kLockable, threads, {kLockd});
   }
+  add(Workload::kCommand, 1, {kLockd, kEtcd});
   add(Workload::kPipelined, 16, {kLockd});
   add(Workload::kUncontended, 16, {kLockd});
   add(Workload::kUncontended, 1'024, {kLockd, kLockdSingle, kRedis, kEtcd, kZooKeeper});
@@ -170,8 +180,8 @@ Round RoundOf(const Settings& settings, uint64_t number) {
 }
 
 int64_t EstimatedStartMs(Kind kind) {
+  if (kind == Kind::kEtcd || kind == Kind::kPostgres) return 2'000;
   if (NodesOf(kind) == 1) return 400;
-  if (kind == Kind::kEtcd) return 2'000;
   return kind == Kind::kZooKeeper ? 5'000 + kJavaWarmUpMs : 1'500;
 }
 
@@ -218,6 +228,7 @@ std::string Step::ServersName() const {
 }
 
 absl::string_view WhyNotUnder(Profile profile, Kind kind) {
+  if (profile != Profile::kNone && kind == Kind::kPostgres) return "its locks are not durable";
   return profile == Profile::kSlowNetwork && NodesOf(kind) == 1 ? "it has only one node" : "";
 }
 

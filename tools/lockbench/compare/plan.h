@@ -26,20 +26,23 @@ enum class Kind : uint8_t {
   kValkeyReplicated,
   kEtcd,
   kZooKeeper,
+  kPostgres,
 };
-inline constexpr std::array<absl::string_view, 9> kKindNames = {
+inline constexpr std::array<absl::string_view, 10> kKindNames = {
     "ceiling",           "lockd", "lockd-raw", "lockd-single", "redis", "valkey",
-    "valkey-replicated", "etcd",  "zookeeper"};
+    "valkey-replicated", "etcd",  "zookeeper", "postgresql"};
 
 // docs/internals/benchmarking.md describes them.
 enum class Workload : uint8_t {
   kUncontended,
   kPipelined,
   kLockable,
+  kSharedSession,
   kThreads,
   kConnections,
   kContended,
   kRate,
+  kCommand,
   kKeepAlive,
   kRenewal,
   kKill,
@@ -47,9 +50,10 @@ enum class Workload : uint8_t {
   kRestart,
   kTurns,
 };
-inline constexpr std::array<absl::string_view, 13> kWorkloadNames = {
-    "uncontended", "pipelined", "lockable", "threads", "connections", "contended", "rate",
-    "keepalive",   "renewal",   "kill",     "freeze",  "restart",     "turns"};
+inline constexpr std::array<absl::string_view, 15> kWorkloadNames = {
+    "uncontended", "pipelined", "lockable", "shared-session", "threads",
+    "connections", "contended", "rate",     "command",        "keepalive",
+    "renewal",     "kill",      "freeze",   "restart",        "turns"};
 
 [[nodiscard]] absl::string_view ToString(Kind kind);
 [[nodiscard]] absl::string_view ToString(Workload workload);
@@ -60,7 +64,10 @@ inline constexpr std::array<absl::string_view, 13> kWorkloadNames = {
   return kind == Kind::kRedis || kind == Kind::kValkey || kind == Kind::kValkeyReplicated;
 }
 [[nodiscard]] inline size_t NodesOf(Kind kind) {
-  return kind == Kind::kLockdSingle || kind == Kind::kRedis || kind == Kind::kValkey ? 1 : 3;
+  return kind == Kind::kLockdSingle || kind == Kind::kRedis || kind == Kind::kValkey ||
+                 kind == Kind::kPostgres
+             ? 1
+             : 3;
 }
 
 // One lockd executable. A comparison can alternate between several.

@@ -50,7 +50,7 @@ std::vector<Ratio> AllRatios() {
       {"rate against Valkey with as many nodes, threads: $",
        kNone, kThreads, "cycles_per_s", kValkey, {1, 16, 256}},
       {"blocking rate against the asynchronous one, $ in flight",
-       kNone, kThreads, "cycles_per_s", kAsynchronous, {1, 16, 256}},
+       kNone, kSharedSession, "cycles_per_s", kAsynchronous, {1, 16, 256}},
   });
   // clang-format on
   return ratios;

@@ -157,7 +157,7 @@ def main() -> None:
     cases = [*CASES, "starved"]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bin", type=Path, help="the folder with lockd")
-    parser.add_argument("--etcd", type=Path, default=Path("/usr/bin/etcd"))
+    parser.add_argument("--etcd", type=Path, default=Path(__file__).resolve().parents[3] / "build/etcd/usr/bin/etcd")
     parser.add_argument("--kills", type=int, choices=range(1, 100), default=5, metavar="N", help="for each median (default: 5)")
     parser.add_argument("--case", choices=cases, action="append", help="default: all")
     arguments = parser.parse_args()

@@ -81,7 +81,7 @@ class Bench:
         members = ",".join(f"{node}=http://{peer}" for node, peer in enumerate(peers))
         for node, (client, peer) in enumerate(zip(clients, peers)):
             process = self.scope.enterContext(subprocess.Popen(
-                ["etcd", f"--name={node}", f"--data-dir=etcd{node}", f"--initial-cluster={members}",
+                [ROOT / "build/etcd/usr/bin/etcd", f"--name={node}", f"--data-dir=etcd{node}", f"--initial-cluster={members}",
                  f"--listen-client-urls=http://{client}", f"--advertise-client-urls=http://{client}",
                  f"--listen-peer-urls=http://{peer}", f"--initial-advertise-peer-urls=http://{peer}"],
                 cwd=self.cluster.folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))

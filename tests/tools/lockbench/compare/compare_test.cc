@@ -130,6 +130,19 @@ TEST(ComparePlan, WaitAofNeedsManyCallersWithTheirOwnConnections) {
   EXPECT_EQ(Turns(Plan(OneRound({Kind::kValkeyReplicated}, Workload::kPipelined))), "");
 }
 
+TEST(ComparePlan, OnlyLockdAndEtcdHaveACommand) {
+  EXPECT_EQ(Turns(Plan(OneRound({Kind::kLockdRaw, Kind::kRedis, Kind::kEtcd, Kind::kPostgres},
+                                Workload::kCommand))),
+            "1:1:lockd 1:1:etcd ");
+}
+
+TEST(ComparePlan, PostgresHasNeitherSessionsNorSyncs) {
+  EXPECT_EQ(Turns(Plan(OneRound({Kind::kPostgres}, Workload::kKeepAlive))), "");
+  Settings settings = OneRound({Kind::kPostgres}, Workload::kRate);
+  settings.profiles = {Profile::kNone, Profile::kSlowDisks};
+  EXPECT_EQ(Turns(Plan(settings)), "1:1500:postgresql ");
+}
+
 TEST(ComparePlan, SingleNodesAndRestartsHaveTheirOwnServers) {
   const Step three{Workload::kThreads, 1, {Kind::kLockd}};
   const Step single{Workload::kThreads, 1, {Kind::kLockdSingle}};
@@ -142,15 +155,20 @@ TEST(ComparePlan, SingleNodesAndRestartsHaveTheirOwnServers) {
 TEST(CompareManual, ShowsEveryStepOfTheFiguresRun) {
   Results results;
   for (const Step& step : Plan({.builds = {{}}, .is_figures_run = true, .rounds = 1})) {
-    results.measurements.push_back(
-        {PointOf(step),
-         1,
-         {{kRate, 1}, {"hand_over_p50_us", 1}, {"server_cpu_percent", 1}, {"first_lock_ms", 1}}});
+    results.measurements.push_back({PointOf(step),
+                                    1,
+                                    {{kRate, 1},
+                                     {"hand_over_p50_us", 1},
+                                     {"command_p50_us", 1},
+                                     {"server_cpu_percent", 1},
+                                     {"first_lock_ms", 1}}});
   }
   const auto parts = ManualParts(results);
   EXPECT_THAT(parts.at("api"), Not(HasSubstr("–")));
   EXPECT_THAT(parts.at("headline"), Not(HasSubstr("?")));
   EXPECT_THAT(parts.at("chart"), HasSubstr(">ZooKeeper, 3 nodes<"));
+  EXPECT_THAT(parts.at("chart"), HasSubstr(">PostgreSQL, not durable<"));
+  EXPECT_THAT(parts.at("command"), HasSubstr("| etcd, 3 nodes | 1 |"));
   EXPECT_THAT(parts.at("losses"), HasSubstr("no such result"));
   for (size_t i = 0; i < results.measurements.size(); ++i) {
     Results fewer = results;
@@ -336,7 +354,7 @@ TEST(CompareReport, EveryWorkloadHasATable) {
   for (const absl::string_view workload : kWorkloadNames) {
     Results results{"the command", "2026-01-02", {{"machine", "an abacus"}}};
     for (const char* figure : {kRate, "hand_overs_per_s", "server_cpu_percent", "keep_alives_per_s",
-                               "first_lock_ms", "longest_turn_cpu_us"}) {
+                               "first_lock_ms", "longest_turn_cpu_us", "command_p50_us"}) {
       Add(results, {std::string(workload), 1, "lockd"}, figure, {1});
     }
     EXPECT_THAT(

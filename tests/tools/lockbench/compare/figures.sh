@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # usage: tests/tools/lockbench/compare/figures.sh BIN-FOLDER
 # A short run of figures.py fills the pages, and later runs write the same without measuring. The replicated Valkey waits
-# for a replica. It needs the targets lockbench-compare and lockctl, and tools/install_packages compare and valkey.
+# for a replica. It needs the targets lockbench-compare and lockctl, and tools/install_packages compare, valkey and postgresql.
 set -euo pipefail
 bin=$(realpath "$1")
 cd "$(dirname "$0")/../../../.."
 folder=$(mktemp -d)
+chmod 755 "$folder" # PostgreSQL may run as nobody
 trap 'rm -rf "$folder"' EXIT
 PATH=$PATH:$PWD/build/valkey/bin
 
@@ -54,10 +55,12 @@ has log "WAITAOF did not confirm a majority"
 
 expect 0 figures first
 for row in "lockd, 1 node / "{Redis,Valkey}", 1 node" "lockd, 3 nodes / "{etcd,ZooKeeper}", 3 nodes" \
-  "lockd, 3 nodes / Valkey, 3 nodes \| –" ".Acquire. and .Release." "mTLS handshake"; do
+  "lockd, 3 nodes / Valkey, 3 nodes \| –" "lockd, 3 nodes / PostgreSQL, not durable" ".Acquire. and .Release." "mTLS handshake"; do
   has first/docs/reference/figures.md "^\| $row \| [0-9]"
 done
 has first/docs/reference/figures.md "^\| ratio \| 1 thread \| 16 threads \|$" # Python
+has first/docs/reference/figures.md "^\| one command p50, µs \| 1 caller \|$"
+has first/docs/reference/figures.md "etcd 3\.5\..*PostgreSQL [0-9]"
 has first/README.md "complete [0-9,.]+ lock"
 has first/docs/reference/figures.svg "256 threads"
 

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # usage: tests/tools/lockbench/compare/profiles.sh BIN-FOLDER
 # Every profile reaches the ceiling, lockd, Redis and etcd, an election fails a measurement, and --goals fills its table.
-# It needs the targets lockbench-compare and lockctl, redis-server and etcd.
+# It needs the targets lockbench-compare and lockctl, and tools/install_packages compare.
 set -euo pipefail
 bin=$(realpath "$1")
 folder=$(realpath "$(mktemp -d)")
+PATH=$(realpath "$(dirname "$0")/../../../..")/build/etcd/usr/bin:$PATH
 job=
 # shellcheck disable=SC2317
 clean_up() {

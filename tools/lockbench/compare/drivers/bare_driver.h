@@ -45,7 +45,7 @@ class BareDriver : public Driver {
   std::deque<Stream> streams_;
 };
 
-// ZooKeeper and HTTP/2 are big-endian.
+// ZooKeeper, PostgreSQL and HTTP/2 are big-endian.
 void PutBigEndian(std::string& to, uint64_t value, size_t bytes);
 [[nodiscard]] uint32_t GetBigEndian(absl::string_view bytes);
 

@@ -99,6 +99,7 @@ class Driver {
 [[nodiscard]] std::unique_ptr<Driver> NewRedisDriver(DriverOptions options);
 [[nodiscard]] std::unique_ptr<Driver> NewEtcdDriver(DriverOptions options);
 [[nodiscard]] std::unique_ptr<Driver> NewZooKeeperDriver(DriverOptions options);
+[[nodiscard]] std::unique_ptr<Driver> NewPostgresDriver(DriverOptions options);
 
 }  // namespace lockd::compare
 

@@ -1,10 +1,14 @@
 #include "tools/lockbench/compare/measure/process.h"
 
 #include <fcntl.h>
+#include <poll.h>
+#include <spawn.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <csignal>
 #include <cstdlib>
 #include <fstream>
@@ -33,6 +37,7 @@ absl::Status Process::Start(std::vector<std::string> command, const std::filesys
     // also reaches its children.
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
+    std::signal(SIGQUIT, SIG_DFL);  // a shell ignores it in background jobs, and End may send it
     dup2(output.fd(), STDOUT_FILENO);
     dup2(output.fd(), STDERR_FILENO);
     if (disk != nullptr && !disk->InterceptThisProcess()) _exit(kExitNotRunnable);
@@ -45,9 +50,9 @@ absl::Status Process::Start(std::vector<std::string> command, const std::filesys
   return disk != nullptr ? disk->Serve() : absl::OkStatus();
 }
 
-void Process::Kill() {
+void Process::End(int signal) {
   if (pid_ == 0) return;
-  kill(-pid_, SIGKILL);
+  kill(-pid_, signal);
   waitpid(std::exchange(pid_, 0), nullptr, 0);
 }
 
@@ -74,6 +79,28 @@ int64_t Process::ResidentBytes() const {
   int64_t resident_pages = 0;
   std::ifstream(absl::StrCat("/proc/", pid_, "/statm")) >> pages >> resident_pages;
   return resident_pages * sysconf(_SC_PAGESIZE);
+}
+
+absl::Status RunCommand(std::vector<std::string> command, const std::filesystem::path& log) {
+  std::vector<char*> words(command.size() + 1);
+  for (size_t i = 0; i < command.size(); ++i) words[i] = command[i].data();
+  posix_spawn_file_actions_t files;
+  posix_spawn_file_actions_init(&files);
+  posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+  posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, log.c_str(), O_WRONLY | O_APPEND, 0);
+  posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
+  pid_t child = 0;
+  char* environment[] = {nullptr};
+  const int error = posix_spawn(&child, words[0], &files, nullptr, words.data(), environment);
+  posix_spawn_file_actions_destroy(&files);
+  errno = error;
+  if (error != 0) return SystemError(command[0]);
+  const Descriptor process(static_cast<int>(syscall(SYS_pidfd_open, child, 0)));
+  pollfd exited{process.fd(), POLLIN, 0};
+  if (process.is_open() && poll(&exited, 1, 30'000) != 1) kill(child, SIGKILL);
+  int status = 0;
+  waitpid(child, &status, 0);
+  return status == 0 ? absl::OkStatus() : absl::UnavailableError(command[0] + " failed");
 }
 
 std::string FindProgram(const std::string& name) {

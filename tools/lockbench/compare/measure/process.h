@@ -7,6 +7,7 @@
 
 #include <sys/types.h>
 
+#include <csignal>
 #include <cstdint>
 #include <filesystem>
 #include <string>
@@ -30,8 +31,10 @@ class Process {
   absl::Status Start(std::vector<std::string> command, const std::filesystem::path& folder,
                      const std::filesystem::path& log, SlowDisk* disk);
   // Kill sends SIGKILL, and Freeze sends SIGSTOP. Both block until the signal has taken effect.
-  void Kill();
+  void Kill() { End(SIGKILL); }
   void Freeze();
+  // Sends the signal, and blocks until the server has exited.
+  void End(int signal);
 
   [[nodiscard]] bool is_running() const;
   // Returns the CPU time that all threads of the server have used.
@@ -41,6 +44,11 @@ class Process {
  private:
   pid_t pid_ = 0;  // 0, or a child that has not been reaped, so its id cannot have been reused
 };
+
+// Runs `command` with an empty environment, and appends its output to `log`. Returns an error unless
+// it exits with status 0 within 30 s. Unlike a fork, its start costs the same however large this
+// process is.
+absl::Status RunCommand(std::vector<std::string> command, const std::filesystem::path& log);
 
 // Returns the absolute path of the program `name` on PATH, or an empty string if there is none.
 [[nodiscard]] std::string FindProgram(const std::string& name);

@@ -25,6 +25,8 @@ Servers::Servers(Target target, Profile profile, size_t nodes, std::filesystem::
 }
 
 Servers::~Servers() {
+  // After SIGKILL, PostgreSQL would leave shared memory behind.
+  if (target_.kind == Kind::kPostgres) processes_.front().End(SIGQUIT);
   processes_.clear();
   RemoveData();
 }
@@ -132,6 +134,13 @@ absl::StatusOr<std::unique_ptr<Driver>> Servers::Connect(DriverOptions options) 
   });
   if (!status.ok()) return status;
   return driver;
+}
+
+std::vector<std::string> Servers::Endpoints() const {
+  std::vector<std::string> endpoints;
+  endpoints.reserve(ports_.size());
+  for (const NodePorts& ports : ports_) endpoints.push_back(LoopbackAddress(ports.client));
+  return endpoints;
 }
 
 absl::Status Servers::Retry(int pause_ms, absl::FunctionRef<absl::Status()> attempt) {

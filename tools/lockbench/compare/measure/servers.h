@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -45,6 +46,7 @@ class Servers {
 
   [[nodiscard]] Process& leader() { return processes_[leader_]; }
   [[nodiscard]] uint16_t leader_port() const { return ports_[leader_].client; }
+  [[nodiscard]] std::vector<std::string> Endpoints() const;  // of all nodes
   [[nodiscard]] std::filesystem::path log() const { return folder_ / "servers.log"; }
   // Returns the first of the keys that no earlier measurement has left locked.
   [[nodiscard]] uint64_t first_key() const { return reuses_ << 40; }

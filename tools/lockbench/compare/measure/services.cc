@@ -14,6 +14,7 @@
 #include "tools/lockbench/compare/ceiling/node.h"
 #include "tools/lockbench/compare/drivers/system.h"
 #include "tools/lockbench/compare/measure/process.h"
+#include "tools/lockbench/process_info.h"
 
 namespace lockd::compare {
 namespace {
@@ -99,6 +100,23 @@ Words ZooKeeperCommand(const Cluster& cluster, size_t node, const std::filesyste
           "./zoo.cfg"};
 }
 
+// PostgreSQL refuses to run as root, so root starts it as nobody. It allows as many connections as
+// --threads does, and those of the previous measurement that are still closing.
+Words PostgresCommand(uint16_t port, const std::filesystem::path& folder) {
+  constexpr uid_t kNobody = 65'534;
+  Words words;
+  if (geteuid() == 0 && chown(folder.c_str(), kNobody, kNobody) == 0) {
+    words = {FindProgram("setpriv"), absl::StrCat("--reuid=", kNobody),
+             absl::StrCat("--regid=", kNobody), "--clear-groups", "--pdeathsig=keep"};
+  }
+  words.insert(words.end(),
+               {"/bin/sh", "-c",
+                R"("${0%/*}/initdb" -D data -U postgres --auth=trust --locale=C && exec "$0" "$@")",
+                FindProgram("postgres"), "-Ddata", "-h127.0.0.1", absl::StrCat("-p", port),
+                "--unix_socket_directories=", "--max_connections=1024"});
+  return words;
+}
+
 NodeRole RoleIn(const std::string& answer, absl::string_view leader, absl::string_view follower) {
   if (absl::StrContains(answer, leader)) return NodeRole::kLeader;
   return absl::StrContains(answer, follower) ? NodeRole::kFollower : NodeRole::kNotReady;
@@ -150,7 +168,12 @@ std::string MissingPackages(Kind kind) {
     if (kind == Kind::kRedis) return "redis-server" + how;
     return "valkey-server (tools/install_packages valkey, then append build/valkey/bin to PATH)";
   }
-  if (kind == Kind::kEtcd && FindProgram("etcd").empty()) return "etcd-server" + how;
+  if (kind == Kind::kEtcd && (FindProgram("etcd").empty() || FindProgram("etcdctl").empty())) {
+    return "etcd and etcdctl (tools/install_packages compare, then add build/etcd/usr/bin to PATH)";
+  }
+  if (kind == Kind::kPostgres && FindProgram("postgres").empty()) {
+    return "postgres (tools/install_packages postgresql, then append build/postgresql/bin to PATH)";
+  }
   if (kind == Kind::kZooKeeper &&
       (FindProgram("java").empty() || access(kZooKeeperJar, R_OK) != 0)) {
     return "libzookeeper-java, default-jre-headless" + how;
@@ -175,8 +198,20 @@ Words PrepareNode(const Target& target, const Cluster& cluster, size_t node,
       return EtcdCommand(cluster, node);
     case Kind::kZooKeeper:
       return ZooKeeperCommand(cluster, node, folder);
+    case Kind::kPostgres:
+      return PostgresCommand(cluster[node].client, folder);
   }
   LOCKD_UNREACHABLE("kind");
+}
+
+Words LockCommand(Kind kind, const Words& endpoints, const std::string& key) {
+  return {kind == Kind::kEtcd ? FindProgram("etcdctl")
+                              : lockbench::OwnProgram().replace_filename("lockctl").string(),
+          "--endpoints=" + absl::StrJoin(endpoints, ","),
+          "lock",
+          key,
+          "--",
+          "/bin/true"};
 }
 
 NodeView AskRole(Kind kind, const Cluster& cluster, size_t node) {
@@ -185,6 +220,7 @@ NodeView AskRole(Kind kind, const Cluster& cluster, size_t node) {
     case Kind::kCeiling:
     case Kind::kRedis:
     case Kind::kValkey:
+    case Kind::kPostgres:
       return {node + 1 == cluster.size() ? NodeRole::kLeader : NodeRole::kFollower};
     case Kind::kLockd:
     case Kind::kLockdSingle:
@@ -217,6 +253,8 @@ std::unique_ptr<Driver> NewDriver(Kind kind, DriverOptions options) {
       return NewEtcdDriver(std::move(options));
     case Kind::kZooKeeper:
       return NewZooKeeperDriver(std::move(options));
+    case Kind::kPostgres:
+      return NewPostgresDriver(std::move(options));
   }
   LOCKD_UNREACHABLE("kind");
 }

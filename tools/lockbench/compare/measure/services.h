@@ -42,6 +42,11 @@ struct NodeView {
                                                    size_t node,
                                                    const std::filesystem::path& folder);
 
+// Returns the command with which a shell user of lockd or etcd runs `true` under a lock.
+[[nodiscard]] std::vector<std::string> LockCommand(Kind kind,
+                                                   const std::vector<std::string>& endpoints,
+                                                   const std::string& key);
+
 // The node must already be listening.
 [[nodiscard]] NodeView AskRole(Kind kind, const std::vector<NodePorts>& cluster, size_t node);
 

@@ -53,10 +53,12 @@ class Bench {
       case Workload::kPipelined:
         return Uncontended(1, load);
       case Workload::kLockable:
-        return ThreadsInOneSession(load, NewLockableCaller);
+        return ThreadsOfOneClient(load, 1, NewLockableCaller);
+      case Workload::kSharedSession:
+        return ThreadsOfOneClient(load, 1, NewSessionCaller);
       case Workload::kThreads:
         if (step_.target.kind == Kind::kLockd || step_.target.kind == Kind::kLockdSingle) {
-          return ThreadsInOneSession(load, NewSessionCaller);
+          return ThreadsOfOneClient(load, load, NewSessionCaller);
         }
         return ThreadsWithOwnConnections(load);
       case Workload::kConnections:
@@ -65,6 +67,8 @@ class Bench {
         return Contended(load);
       case Workload::kRate:
         return Rate(load);
+      case Workload::kCommand:
+        return Command();
       case Workload::kKeepAlive:
         return KeepAlive(load);
       case Workload::kRenewal:
@@ -90,13 +94,16 @@ class Bench {
     if (status_.ok()) Ok(driver->AwaitCalls(in_flight));
   }
 
-  void ThreadsInOneSession(uint32_t threads,
-                           std::unique_ptr<Caller> (*new_caller)(BlockingSession)) {
+  // Each session has its own connection.
+  void ThreadsOfOneClient(uint32_t threads, uint32_t sessions,
+                          std::unique_ptr<Caller> (*new_caller)(BlockingSession)) {
     BlockingClient client({.endpoints = {LoopbackAddress(servers_.leader_port())}, .quiet = true});
-    const absl::StatusOr<BlockingSession> session = client.OpenSession();
-    if (!Ok(session.status())) return;
     std::vector<std::unique_ptr<Caller>> callers;
-    while (callers.size() < threads) callers.push_back(new_caller(*session));
+    for (uint32_t opened = 0; opened < sessions; ++opened) {
+      const absl::StatusOr<BlockingSession> session = client.OpenSession();
+      if (!Ok(session.status())) return;
+      for (uint32_t i = 0; i < threads / sessions; ++i) callers.push_back(new_caller(*session));
+    }
     MeasureThreads(std::move(callers));
   }
 
@@ -123,6 +130,31 @@ class Bench {
     PacedCycles load(*driver, cycles_per_s, servers_.first_key());
     if (!Ok(load.RunFor(warm_up_ms_))) return;
     MeasureLoad(load.latencies(), "cycles", "acquire", [&] { return load.RunFor(measured_ms_); });
+  }
+
+  // The endpoints rotate, because a user does not know which node leads.
+  void Command() {
+    lockbench::LatencyRecorder latencies;
+    std::vector<std::string> endpoints = servers_.Endpoints();
+    std::string key;
+    uint64_t next_key = servers_.first_key();
+    const auto run_for = [&](int64_t ms) {
+      const int64_t end_ns = NowNs() + ms * kNanosPerMilli;
+      absl::Status status;
+      while (status.ok() && NowNs() < end_ns) {
+        if (StopSignal() != 0) return absl::CancelledError("interrupted");
+        MakeKey(next_key++, key);
+        std::rotate(endpoints.begin(), endpoints.begin() + 1, endpoints.end());
+        std::vector<std::string> command = LockCommand(step_.target.kind, endpoints, key);
+        const int64_t began_ns = NowNs();
+        status = RunCommand(std::move(command), servers_.log());
+        latencies.Record(NowNs() - began_ns);
+      }
+      return status;
+    };
+    if (!Ok(run_for(warm_up_ms_))) return;
+    MeasureLoad(latencies, "commands", "command", [&] { return run_for(measured_ms_); });
+    figures_.erase("driver_cpu_per_1000_ms");  // it omits the commands
   }
 
   void KeepAlive(uint32_t in_flight) {
@@ -178,8 +210,7 @@ class Bench {
   void Turns(uint32_t locks) {
     const auto driver = Connect({.connections = kConnections, .clients = 1'024});
     if (driver == nullptr || !Fill(*driver, locks, 3)) return;
-    std::vector<std::string> nodes;
-    for (const uint16_t port : driver->options().ports) nodes.push_back(LoopbackAddress(port));
+    const std::vector<std::string> nodes = servers_.Endpoints();
     const Cycles load(*driver, locks);
     if (!Ok(driver->RunFor(measured_ms_)) || !TakeSnapshots(*driver, nodes)) return;
     BlockingClient client({.endpoints = nodes});
@@ -273,10 +304,11 @@ class Bench {
     figures_[absl::StrCat(work, "_per_s")] = 1e9 * Quotient(count, wall_ns);
     figures_[absl::StrCat(latency, "_p50_us")] = static_cast<double>(summary.p50_us);
     figures_[absl::StrCat(latency, "_p99_us")] = static_cast<double>(summary.p99_us);
-    figures_["server_cpu_percent"] = 100 * Quotient(server_ns, wall_ns);
     // Microseconds per operation equal milliseconds per 1,000 operations.
-    figures_["server_cpu_per_1000_ms"] = Quotient(server_ns, count) / 1e3;
     figures_["driver_cpu_per_1000_ms"] = Quotient(driver_ns, count) / 1e3;
+    if (step_.target.kind == Kind::kPostgres) return;  // child processes do its work
+    figures_["server_cpu_per_1000_ms"] = Quotient(server_ns, count) / 1e3;
+    figures_["server_cpu_percent"] = 100 * Quotient(server_ns, wall_ns);
   }
 
   // The actual delays include the time that the delaying thread needs to wake up.

@@ -16,6 +16,12 @@ namespace lockd::compare {
 namespace {
 
 constexpr char kCycles[] = "cycles_per_s";
+// It is a block of the page, so that the page describes the run whose figures it shows.
+constexpr char kCallers[] =
+    "Each thread has its own connection. lockd's threads have a session each, in one "
+    "`BlockingClient`.\n"
+    "PostgreSQL's advisory locks are **not durable**: they write nothing, and a restart or "
+    "failover loses them.\n";
 
 size_t NodesIn(const Chart& chart, const std::string& target) {
   return chart.workload == ToString(Workload::kRestart) ? 1 : NodesOf(TargetNamed(target).kind);
@@ -24,6 +30,7 @@ size_t NodesIn(const Chart& chart, const std::string& target) {
 // "Valkey, 3 nodes"
 std::string LabelOf(const Chart& chart, const std::string& target) {
   const Kind kind = TargetNamed(target).kind;
+  if (kind == Kind::kPostgres) return "PostgreSQL, not durable";
   std::string service = IsLockd(kind) ? "lockd" : target;
   if (IsRedisLike(kind)) service = kind == Kind::kRedis ? "Redis" : "Valkey";
   if (kind == Kind::kZooKeeper) service = "ZooKeeper";
@@ -85,8 +92,8 @@ void AddLosses(const Chart& ratios, const std::string& what, Table& losses) {
 Table ApiTable(const Results& results) {
   Table table = {{"ratio of the rates, 16 in flight", "asynchronous, 1 connection",
                   "asynchronous, 8 connections"}};
-  for (const auto& [blocking, label] :
-       {std::pair("threads", "`Acquire` and `Release`"), std::pair("lockable", "`Lockable`")}) {
+  for (const auto& [blocking, label] : {std::pair("shared-session", "`Acquire` and `Release`"),
+                                        std::pair("lockable", "`Lockable`")}) {
     table.push_back({label});
     for (const char* asynchronous : {"pipelined", "uncontended"}) {
       table.back().push_back(SpreadCell(
@@ -101,12 +108,14 @@ std::string Headline(const Results& results) {
     const std::optional<Spread> spread = SpreadOf(results, point, figure);
     return spread.has_value() ? FormatNumber(spread->median) : "?";
   };
-  return absl::StrCat("With every write synced, three nodes complete ",
-                      median({"threads", 1, "lockd"}, kCycles),
-                      " lock-and-release cycles per second for one thread,\n",
-                      median({"threads", 256, "lockd"}, kCycles), " for 256 threads, and ",
-                      median({"uncontended", 1'024, "lockd"}, kCycles),
-                      " for 1,024 asynchronous requests in flight.\n");
+  return absl::StrCat(
+      "With every write synced, three nodes complete ", median({"threads", 1, "lockd"}, kCycles),
+      " lock-and-release cycles per second for one thread,\n",
+      median({"threads", 256, "lockd"}, kCycles), " for 256 threads with a connection each, and ",
+      median({"uncontended", 1'024, "lockd"}, kCycles),
+      " for 1,024 asynchronous requests in flight.\n"
+      "PostgreSQL's advisory locks are not durable: they write nothing, and a restart or failover "
+      "loses them.\n");
 }
 
 std::string Method(Results results) {
@@ -129,6 +138,8 @@ std::map<std::string, std::string> ManualParts(const Results& results) {
   } shown[] = {
       {"threads", "threads", kCycles, "threads", "blocking rate"},
       {"latency", "threads", "acquire_p99_us", "threads", "blocking p99"},
+      {"shared-session", "shared-session", kCycles, "threads", "rate of one session"},
+      {"command", "command", "command_p50_us", "caller", "time of a command"},
       {"lockable", "lockable", kCycles, "threads", "rate of Lockable"},
       {"asynchronous", "uncontended", kCycles, "in flight", "asynchronous rate"},
       {"hand-over", "contended", "hand_over_p50_us", "waiters", "hand-over time"},
@@ -139,11 +150,12 @@ std::map<std::string, std::string> ManualParts(const Results& results) {
   };
   std::map<std::string, std::string> parts = {
       {"method", Method(results)},
+      {"callers", kCallers},
       {"headline", Headline(results)},
       {"api", ToMarkdown(ApiTable(results))},
-      {"chart",
-       PlotFile(Labelled(ChartOf(results, "threads", kCycles, "threads")),
-                "Lock-and-release cycles per second, with blocking calls and every write synced")}};
+      {"chart", PlotFile(Labelled(ChartOf(results, "threads", kCycles, "threads")),
+                         "Lock-and-release cycles per second, with blocking calls and a connection "
+                         "for each thread")}};
   Table losses = {{"figure", "services", "ratio"}};
   for (const auto& [part, workload, figure, load_unit, what] : shown) {
     const Chart chart = ChartOf(results, workload, figure, load_unit);

@@ -43,7 +43,7 @@ circle { fill: currentColor }
 .grid { stroke: var(--rule) }
 .c0 { color: #8a929c } .c1 { color: #2b7bdc } .c2 { color: #45bfd6 } .c3 { color: #e0583a }
 .c4 { color: #2fa465 } .c5 { color: #d9a514 } .c6 { color: #c766b3 } .c7 { color: #96684a }
-.c8 { color: #7a5fd6 }
+.c8 { color: #7a5fd6 } .c9 { color: #8fa32e }
 </style>
 <h1>lockd beside other lock services</h1>
 )";
@@ -52,9 +52,9 @@ constexpr char kLegend[] =
     "<p><b>ceiling</b> does the least work that any service with three nodes must do if it syncs "
     "before it replies. <b>lockd</b> is measured through its client library, <b>lockd-raw</b> "
     "through raw protocol frames. <b>lockd-single</b>, <b>redis</b> and <b>valkey</b> are one node "
-    "that syncs every write. <b>valkey-replicated</b> also waits for one of two replicas. Thin "
-    "lines show "
-    "the range of the rounds.</p>\n";
+    "that syncs every write. <b>valkey-replicated</b> also waits for one of two replicas. "
+    "The advisory locks of <b>postgresql</b> are not durable. Thin lines show the range of the "
+    "rounds.</p>\n";
 
 std::string HtmlTable(const Table& table) {
   std::string html = "<div class=\"table\"><table>\n";

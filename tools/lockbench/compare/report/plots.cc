@@ -15,7 +15,7 @@ namespace {
 
 constexpr double kWidth = 520;
 constexpr double kLineHeight = 19;
-constexpr int kColours = 9;
+constexpr int kColours = 10;
 
 // Maps values in [min, max] to coordinates in [from, to].
 struct Axis {
@@ -150,7 +150,7 @@ std::string Plot(const Chart& chart, const std::vector<std::string>& targets) {
 }
 
 std::string PlotFile(const Chart& chart, absl::string_view heading) {
-  constexpr double kLabelsWidth = 150;
+  constexpr double kLabelsWidth = 175;
   constexpr double kPanelWidth = 220;
   constexpr double kTop = 72;
   const auto y_of = [](size_t row) { return kTop + 22 * static_cast<double>(row); };
