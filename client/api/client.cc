@@ -221,7 +221,7 @@ std::weak_ptr<internal::CallCancellation> internal::OpenSession(
   using Done = Completion<absl::StatusOr<Session>>;
   const auto cancellation = internal::CancellationBy(slot, shared->loop);
   OnLoop(std::move(shared), std::move(done),
-         [options = std::move(options), terms, cancellation](
+         [options = std::move(options), terms = std::move(terms), cancellation](
              const std::shared_ptr<ClientShared>& on_loop, Done open_done) {
            const absl::Status checked = CheckSessionOptions(options);
            if (!checked.ok()) {
@@ -233,10 +233,11 @@ std::weak_ptr<internal::CallCancellation> internal::OpenSession(
              config.confirmed_ttl_ms = std::exchange(config.ttl_ms, terms.confirm_within.count());
            }
            config.linger_ms = terms.linger.count();
+           config.open_kind = terms.kind;
            config.cluster_id =
                options.cluster_id.is_zero() ? on_loop->loop.cluster->id() : options.cluster_id;
            const auto core = NewCore(*on_loop, std::move(config));
-           core->Open(Keeping(cancellation, std::move(open_done)));
+           core->Open(Keeping(cancellation, std::move(open_done)), terms.before_open);
            cancellation->Attach(core);
          });
   return cancellation;

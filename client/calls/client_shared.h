@@ -93,6 +93,9 @@ struct OpenTerms {
   // The session tries to renew itself for this long after its deadline. Its handles then report a
   // deadline that is too late by this much, so the caller must subtract it and stop its work in time.
   std::chrono::milliseconds linger{0};
+  // See SessionCore::Open.
+  client::OpenKind kind = client::OpenKind::kPlain;
+  SessionCore::BeforeOpen before_open{};
 };
 
 // Unlike the status of Client::OpenSession, this one keeps the payload that IsTransient reads. Any

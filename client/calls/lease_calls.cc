@@ -71,15 +71,9 @@ class LeaseRequests {
   AsyncStatus Attach() {
     const client::pb::AttachSessionRequest request = AttachRequestFor(lease_);
     const absl::Status status = co_await reader_.Read(Opcode::kAttachSession, request, &attached_);
-    if (absl::IsNotFound(status)) {
-      co_return absl::NotFoundError("the lease has expired, or was released or revoked");
-    }
-    if (absl::IsUnauthenticated(status)) {
-      co_return absl::NotFoundError("another process has taken over the session of the lease");
-    }
     valid_until_ =
         reader_.asked_at() + std::chrono::milliseconds(LeaseValidMs(lease_, attached_.stamp()));
-    co_return status;
+    co_return AsLoss(status);
   }
 
   // Returns NotFound if the session lives, but its hold has ended.
@@ -102,6 +96,23 @@ class LeaseRequests {
     client::pb::KeepAliveReply reply;
     const absl::Status status = co_await reader_.Read(Opcode::kKeepAlive, request, &reply);
     co_return absl::IsAborted(status) ? absl::OkStatus() : status;  // The next renewal repeats it.
+  }
+
+  // With a maximum hold, only an attach can tell why the lease was lost.
+  [[nodiscard]] bool can_close_by_nonce() const {
+    return reader_.supports_close_by_nonce() && lease_.max_hold_ms == 0;
+  }
+
+  // NotFound: the lease was lost before.
+  AsyncStatus CloseByNonce(LeaseUse use) {
+    client::pb::CloseSessionRequest request;
+    request.set_session_id(lease_.session_id);
+    request.set_nonce(lease_.nonce);
+    request.set_is_unused(use == LeaseUse::kUnused);
+    client::pb::CloseSessionReply reply;
+    const absl::Status status = co_await reader_.Read(Opcode::kCloseSession, request, &reply);
+    if (status.ok() && reply.was_lost()) co_return absl::NotFoundError(client::kUnlockedByOperator);
+    co_return AsLoss(status);
   }
 
   // Aborted: the session must be attached again, after a failover or a concurrent call.
@@ -148,6 +159,16 @@ class LeaseRequests {
   }
 
  private:
+  static absl::Status AsLoss(const absl::Status& status) {
+    if (absl::IsNotFound(status)) {
+      return absl::NotFoundError("the lease has expired, or was released or revoked");
+    }
+    if (absl::IsUnauthenticated(status)) {
+      return absl::NotFoundError("another process has taken over the session of the lease");
+    }
+    return status;
+  }
+
   [[nodiscard]] const client::pb::TicketHold& hold() const { return ticket_.holds(0); }
 
   ClientShared& shared_;
@@ -181,6 +202,10 @@ struct ReleaseLeaseCall : ClusterCall {
                                                   ReadOptions options) {
     LeaseRequests lease(call, text, options);
     absl::Status status = co_await lease.CheckCluster();
+    if (status.ok() && lease.can_close_by_nonce()) {
+      status = co_await lease.CloseByNonce(use);
+      co_return status;
+    }
     if (status.ok()) status = co_await lease.Attach();
     if (!status.ok()) co_return status;
     // The work ended before this attach, so later events do not change the result.

@@ -27,8 +27,8 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
         is_try_(spec_.options.wait <= kTry),
         done_(std::move(done)) {
     spec_.confirms_revocation_at_release = terms_.confirms_revocation_at_release;
-    if (!is_try_ && spec_.options.wait < kEndlessWait)
-      until_ = BootClock::now() + spec_.options.wait;
+    if (terms_.on_early_request) open_kind_ = client::OpenKind::kWithAcquire;
+    if (!terms_.starts_when_open) StartLimit();
   }
 
   [[nodiscard]] const client::Loop& loop() const { return loop_; }
@@ -42,11 +42,17 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
     }
     const bool is_first_open = !std::exchange(has_waited_for_open_, true);
     if (is_first_open) first_open_at_ = BootClock::now();
-    const bool may_finish = terms_.trusts_endpoints && is_first_open && !source_->has_opened();
+    const bool may_finish = trusts_endpoints() && is_first_open && !source_->has_opened();
     if (has_limit() && !may_finish) LimitOpen();
-    source_->Open(terms_.cluster, [self = shared_from_this()](const SessionSource::Opened& opened) {
-      if (self->done_) self->OnOpened(opened);
-    });
+    const auto before_open = [weak =
+                                  weak_from_this()](const std::shared_ptr<SessionCore>& session) {
+      const std::shared_ptr<LockWait> self = weak.lock();
+      if (self != nullptr && self->done_) self->RequestEarly(session);
+    };
+    source_->Open(terms_.cluster, open_kind_, before_open,
+                  [self = shared_from_this()](const SessionSource::Opened& opened) {
+                    if (self->done_) self->OnOpened(opened);
+                  });
   }
 
   void Cancel() {
@@ -54,13 +60,22 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
     if (const std::shared_ptr<SessionCore> session = session_.lock()) {
       return session->Cancel(cancellation_);
     }
-    FinishUnopened(absl::CancelledError("a stop was requested"));
+    FinishUnopened(absl::CancelledError(kStopRequested));
   }
 
  private:
   static constexpr std::chrono::milliseconds kTimeForReply{500};
+  static constexpr char kStopRequested[] = "a stop was requested";
 
   [[nodiscard]] bool has_limit() const { return until_ != BootClock::time_point::max(); }
+  [[nodiscard]] bool trusts_endpoints() const {
+    return terms_.trusts_endpoints && !terms_.starts_when_open;
+  }
+
+  void StartLimit() {
+    if (!is_try_ && spec_.options.wait < kEndlessWait)
+      until_ = BootClock::now() + spec_.options.wait;
+  }
 
   // ---- Opening
 
@@ -82,8 +97,16 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
 
   void OnOpened(const SessionSource::Opened& opened) {
     if (shared_->has_ended) return Finish(ClientHasEnded());
-    if (opened.session.ok()) return Request(*opened.session);
     const absl::Status& why = opened.session.status();
+    if (const std::shared_ptr<SessionCore> early = std::exchange(early_session_, {}).lock()) {
+      if (why.ok() || absl::IsAborted(why)) return OnEarlyRequestArrived(early, why.ok());
+      // The request ends with its session.
+      session_.reset();
+      early_result_.reset();
+      open_kind_ = early->open_kind();
+      if (cancellation_.requested) return FinishUnopened(absl::CancelledError(kStopRequested));
+    }
+    if (why.ok()) return Request(*opened.session);
     if (!client::IsTransient(why)) return FinishUnopened(client::WithoutPermanence(why), true);
     if (!IsWorthAnotherOpen(opened) || !OnSetback(why)) return FinishUnopened(why);
     cause_ = std::string(why.message());
@@ -93,7 +116,7 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
   [[nodiscard]] bool IsWorthAnotherOpen(const SessionSource::Opened& failed) const {
     if (is_try_) return false;
     if (has_limit()) return BootClock::now() < OpenLimit();
-    if (terms_.trusts_endpoints || source_->has_opened()) return true;
+    if (trusts_endpoints() || source_->has_opened()) return true;
     const auto timeout = client::Saturated(source_->options().operation_timeout);
     return !failed.has_timed_out && BootClock::now() < first_open_at_ + timeout;
   }
@@ -105,7 +128,8 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
                                                                  : AcquireStatus::kInvalid;
     Finish({.acquired = ResultOf(status, std::string(why.message())),
             .open_error = why,
-            .is_final = is_final});
+            .is_final = is_final,
+            .may_be_granted = open_kind_ == client::OpenKind::kAfterUnanswered});
   }
 
   // ---- Requesting
@@ -120,11 +144,37 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
                                              ", but the endpoints now lead to cluster ", cluster)),
            .is_final = true});
     }
-    if (!terms_.may_change_cluster) terms_.cluster = cluster;
+    OnSession(*session);
     if (terms_.only_opens) {
       return Finish(
           {.acquired = ResultOf(AcquireStatus::kGranted), .session = Session(session->Owner())});
     }
+    Send(session);
+    if (terms_.on_request) terms_.on_request(Session(session->Owner()));
+  }
+
+  void OnSession(const SessionCore& session) {
+    if (!terms_.may_change_cluster) terms_.cluster = session.validity()->cluster_id;
+    if (std::exchange(terms_.starts_when_open, false)) StartLimit();
+    if (open_kind_ == client::OpenKind::kAfterUnanswered) open_kind_ = client::OpenKind::kPlain;
+  }
+
+  // The open decides how the wait continues, so a result that comes before it is put aside.
+  void RequestEarly(const std::shared_ptr<SessionCore>& session) {
+    early_session_ = session;
+    Send(session);
+    terms_.on_early_request();
+  }
+
+  void OnEarlyRequestArrived(const std::shared_ptr<SessionCore>& session, bool is_open) {
+    if (is_open) OnSession(*session);
+    if (is_open && terms_.on_request) terms_.on_request(Session(session->Owner()));
+    if (std::optional<AcquireResult> result = std::exchange(early_result_, std::nullopt)) {
+      OnResult(*std::move(result));
+    }
+  }
+
+  void Send(const std::shared_ptr<SessionCore>& session) {
     const std::shared_ptr<LockWait> self = shared_from_this();
     SessionCore::AcquireCall call{
         .done = [self](AcquireResult result) { self->OnResult(std::move(result)); },
@@ -139,7 +189,6 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
     session_ = session;
     cancellation_ = {};
     session->Acquire(std::move(call), {self, &cancellation_});
-    if (terms_.on_request) terms_.on_request(Session(session->Owner()));
   }
 
   [[nodiscard]] std::chrono::milliseconds TimeLeft() const {
@@ -151,7 +200,12 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
   }
 
   void OnResult(AcquireResult result) {
+    if (!early_session_.expired()) {
+      early_result_ = std::move(result);
+      return;
+    }
     const std::shared_ptr<SessionCore> session = std::exchange(session_, {}).lock();
+    if (session == nullptr) return;  // The open that carried the request has failed.
     // A poll without a reply gives its session up, so that the limit applies to the next open.
     const bool is_session_lost = result.status == AcquireStatus::kSessionLost ||
                                  (result.status == AcquireStatus::kUnavailable && terms_.is_poll &&
@@ -207,6 +261,9 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
   bool has_waited_for_open_ = false;
   BootClock::time_point first_open_at_;
   std::string cause_;  // of the last failed open
+  client::OpenKind open_kind_ = client::OpenKind::kPlain;
+  std::weak_ptr<SessionCore> early_session_;  // set while an open carries the request
+  std::optional<AcquireResult> early_result_;
 
   std::weak_ptr<SessionCore> session_;  // set while the request is pending
   SessionCore::Cancellation cancellation_;

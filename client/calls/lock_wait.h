@@ -34,6 +34,8 @@ struct WaitTerms {
   // limit therefore tries for only the operation timeout. With this, it keeps trying, and a short
   // limit does not cut the first open off.
   bool trusts_endpoints = false;
+  // The limit and `trusts_endpoints` apply only from the first open session on.
+  bool starts_when_open = false;
   // The request does not queue, so it may end with kBusy before the limit.
   bool is_poll = false;
   // The wait ends with kGranted and no lock as soon as a session is open.
@@ -41,7 +43,10 @@ struct WaitTerms {
   bool confirms_revocation_at_release = false;
   // Receives each setback: Aborted for a lost session. If it returns false, the wait ends.
   std::function<bool(const absl::Status& why)> on_setback{};
-  // Called whenever the request is queued in a session.
+  // If set, the request travels with the open if the cluster supports that, and this is called when
+  // it does. From then on, a cancellation waits for the open. The source must serve no other wait.
+  std::function<void()> on_early_request{};
+  // Called whenever the request is queued in an open session.
   std::function<void(const Session& session)> on_request{};
 };
 
@@ -57,10 +62,12 @@ struct WaitResult {
   }
 
   AcquireResult acquired;
-  Session session{};          // the one that has given the result; empty after a setback
-  absl::Status open_error{};  // set if the wait has ended without a session
-  bool is_final = false;      // another wait would fail in the same way
-  ClusterId cluster{};        // for WaitTerms::cluster, to continue the wait
+  Session
+      session{};  // the one that has given the result; empty after a setback, and closed after an early refusal
+  absl::Status open_error{};    // set if the wait has ended without a session
+  bool is_final = false;        // another wait would fail in the same way
+  bool may_be_granted = false;  // with `open_error`: an early request has got no reply
+  ClusterId cluster{};          // for WaitTerms::cluster, to continue the wait
 };
 
 // Returns the result for a client that was destroyed, or belongs to the parent process.

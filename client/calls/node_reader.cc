@@ -57,6 +57,7 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
   refusal_ = absl::OkStatus();
   troubles_.Clear();
   timeouts_ = 0;
+  is_repeated_ = false;
   retry_after_ = {};
   has_fallen_back_ = false;
   while (!is_cancelled_ && BootClock::now() < deadline_) {
@@ -73,6 +74,7 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
     }
     if (attempt == Attempt::kFinal || options_.once || is_cancelled_ || IsMisconfigured()) break;
     if (attempt == Attempt::kFailed) {
+      is_repeated_ = true;
       SearchAgain(hint_);
       continue;
     }
@@ -191,6 +193,7 @@ NodeReader::Attempt NodeReader::OnError(absl::string_view payload) {
     Fail("sent an error that cannot be parsed");
     return Attempt::kFailed;
   }
+  if (is_repeated_ && error.cause() == pb::ERROR_CAUSE_ALREADY_CLOSED) return Attempt::kAnswered;
   Fail(error.message());
   switch (error.code()) {
     case pb::ERROR_CODE_INVALID_ARGUMENT:

@@ -69,7 +69,8 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
 
   // `request` and `reply` must live until it has completed. A request that names a session fails
   // with NotFound if the session has ended, with Unauthenticated if its nonce is wrong, and with
-  // Aborted if the session is not attached to the current connection.
+  // Aborted if the session is not attached to the current connection. A close by nonce that had to
+  // be repeated succeeds if the session is already closed.
   boost::asio::awaitable<absl::Status> Read(Opcode opcode,
                                             const google::protobuf::MessageLite& request,
                                             google::protobuf::MessageLite* reply);
@@ -86,6 +87,7 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   void Reject() { Close(); }
   [[nodiscard]] const std::string& address() const { return address_; }
   [[nodiscard]] NodeId node_id() const { return hello_.node; }
+  [[nodiscard]] bool supports_close_by_nonce() const { return hello_.open_index != 0; }
   // Identifies the node that has produced the last reply, whose stamp has this term. The address
   // alone does not, because it may be that of a load balancer or a relay.
   [[nodiscard]] std::string SourceOf(uint64_t term) const;
@@ -137,7 +139,8 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   const Loop loop_;
   std::chrono::milliseconds news_wait_{0};
   bool is_cancelled_ = false;
-  int timeouts_ = 0;  // requests that have timed out in this Read
+  int timeouts_ = 0;          // requests that have timed out in this Read
+  bool is_repeated_ = false;  // an earlier request of this Read may have been executed
   LinkActions actions_;
   EndpointErrors troubles_;  // why no node has replied
   LeaderFinder finder_;

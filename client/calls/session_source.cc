@@ -27,7 +27,7 @@ SessionSource::SessionSource(std::shared_ptr<ClientShared> shared, SessionOption
                              OpenTerms terms)
     : shared_(std::move(shared)),
       options_(Inherit(std::move(options), shared_->options.session)),
-      terms_(terms) {}
+      terms_(std::move(terms)) {}
 
 SessionSource::~SessionSource() {
   if (shared_->process.IsInherited() && shared_->loop.background != nullptr) return;
@@ -45,7 +45,8 @@ std::shared_ptr<SessionCore> SessionSource::Find() const {
   return has_ended ? nullptr : session;
 }
 
-void SessionSource::Open(ClusterId cluster, OnOpened done) {
+void SessionSource::Open(ClusterId cluster, client::OpenKind kind,
+                         SessionCore::BeforeOpen before_open, OnOpened done) {
   if (const auto waiting = waiting_.lock()) return waiting->push_back(std::move(done));
   auto waiting = std::make_shared<std::vector<OnOpened>>();
   waiting->push_back(std::move(done));
@@ -53,7 +54,10 @@ void SessionSource::Open(ClusterId cluster, OnOpened done) {
   SessionOptions options = options_;
   if (!cluster.is_zero()) options.cluster_id = cluster;
   const auto timeout_at = BootClock::now() + client::Saturated(options.operation_timeout);
-  open_ = OpenSession(shared_, std::move(options), terms_, cancel_open_.slot(),
+  OpenTerms terms = terms_;
+  terms.kind = kind;
+  terms.before_open = std::move(before_open);
+  open_ = OpenSession(shared_, std::move(options), std::move(terms), cancel_open_.slot(),
                       [weak = weak_from_this(), waiting = std::move(waiting),
                        timeout_at](const absl::StatusOr<Session>& session) {
                         const std::shared_ptr<SessionSource> self = weak.lock();

@@ -45,8 +45,10 @@ class SessionSource : public std::enable_shared_from_this<SessionSource> {
 
   // Returns the current session, or null if it is known to have ended.
   [[nodiscard]] std::shared_ptr<SessionCore> Find() const;
-  // Joins the open in progress, or starts one in `cluster`, which may be zero.
-  void Open(ClusterId cluster, OnOpened done);
+  // Joins the open in progress, or starts one in `cluster`, which may be zero. Only a new open uses
+  // `kind` and `before_open` (OpenTerms).
+  void Open(ClusterId cluster, client::OpenKind kind, SessionCore::BeforeOpen before_open,
+            OnOpened done);
   // Returns why the open in progress has not succeeded yet, or an empty string.
   [[nodiscard]] std::string DescribeOpen() const;
   // Stops using `session`, which is closed when its last hold has gone.

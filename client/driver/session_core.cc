@@ -236,6 +236,9 @@ void SessionCore::Flush(LocalTime now) {
     fsm_.Close(now);
   }
   for (int round = 1;; ++round) {
+    if (before_open_ && fsm_.awaits_first_acquire()) {
+      std::exchange(before_open_, nullptr)(keep_alive);
+    }
     flush_again_ = false;
     StartWaitingCalls(now);
     // The next leader may be a node without a standby, which must not delay a waiter.

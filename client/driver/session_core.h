@@ -57,13 +57,17 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
               uint64_t seed, std::shared_ptr<WaitMonitor> waits);
   ~SessionCore();
 
-  void Open(OpenCompletion done);
+  using BeforeOpen = std::function<void(const std::shared_ptr<SessionCore>& session)>;
+  // `before_open` runs at most once, when the open can carry an acquire that is started right then.
+  // If the cluster refuses that acquire, `done` gets Aborted, and then the acquire completes.
+  void Open(OpenCompletion done, BeforeOpen before_open = nullptr);
   // Instead of that.
   void Resume(const client::pb::SessionTicket& ticket,
               Completion<absl::StatusOr<ResumedSession>> done);
   // Gives up either, where that is still possible (client.h).
   void CancelOpen();
   [[nodiscard]] std::string DescribeOpen() { return fsm_.DescribeSearch(); }
+  [[nodiscard]] client::OpenKind open_kind() const { return fsm_.open_kind(); }
   void WriteTicket(Completion<absl::StatusOr<std::string>> done);
   // The identity of an acquire for its cancellation, before and after it has got its number.
   struct Cancellation {
@@ -192,6 +196,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
 
   std::weak_ptr<SessionOwner> owner_;
   OpenCompletion open_done_;
+  BeforeOpen before_open_;
   Completion<absl::StatusOr<ResumedSession>> resume_done_;
   std::vector<DistributedLock> resumed_;  // until that is called
   std::vector<Completion<absl::Status>> close_done_;

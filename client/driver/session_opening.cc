@@ -7,8 +7,9 @@
 
 namespace lockd::internal {
 
-void SessionCore::Open(OpenCompletion done) {
+void SessionCore::Open(OpenCompletion done, BeforeOpen before_open) {
   open_done_ = std::move(done);
+  before_open_ = std::move(before_open);
   ScheduleFlush();
 }
 
@@ -61,6 +62,9 @@ void SessionCore::CompleteOpen(client::OpenDone& opened) {
     case client::OpenStatus::kDenied:
       done(absl::PermissionDeniedError(opened.message));
       return;
+    case client::OpenStatus::kDeclined:
+      done(absl::AbortedError(opened.message));
+      return;
     case client::OpenStatus::kTicketWasUsed:
     case client::OpenStatus::kHasEnded:
     case client::OpenStatus::kRefused:
@@ -93,6 +97,7 @@ void SessionCore::CompleteResume(const client::OpenDone& opened) {
     case client::OpenStatus::kHasEnded:
       done(absl::NotFoundError(absl::StrCat("the session has ended: ", opened.message)));
       return;
+    case client::OpenStatus::kDeclined:
     case client::OpenStatus::kRefused:
       done(absl::InvalidArgumentError(
           absl::StrCat("the cluster refused the session ticket: ", opened.message)));

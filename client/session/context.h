@@ -40,6 +40,7 @@ enum class Life : uint8_t { kOpening, kLive, kClosing, kClosed, kLost, kOpenFail
 struct Stake {
   // Whether the session has an operation outside its local queue, such as a hold or a waiter.
   bool can_be_lost = false;
+  bool has_holds = false;
   // Since this time, at least one request has always been in flight. kNeverLocal if none is.
   LocalTime unanswered_since = kNeverLocal;
   // When the oldest unanswered request was sent. kNeverLocal if that request is not in flight.

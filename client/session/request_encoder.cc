@@ -16,7 +16,9 @@
 namespace lockd::client {
 namespace {
 
-constexpr int64_t kWaitMsWithoutLimit = -1;
+int64_t WaitMsOf(std::chrono::milliseconds wait) {
+  return wait == kWaitWithoutLimit ? -1 : wait.count();
+}
 
 FrameHeader Header(Opcode opcode, uint32_t request_id) {
   return FrameHeader{.opcode = opcode, .group = GroupId(0), .request_id = request_id};
@@ -118,13 +120,20 @@ void RequestEncoder::Hello(std::string& to, const Greeting& greeting, uint64_t c
 }
 
 void RequestEncoder::Open(std::string& to, uint32_t request_id, const SessionConfig& config,
-                          absl::string_view nonce) {
+                          absl::string_view nonce, bool follows_unanswered,
+                          const FirstAcquire& first, uint64_t open_index) {
   pb::OpenSessionRequest open;
   open.set_nonce(nonce.data(), nonce.size());
   open.set_ttl_ms(std::max(config.ttl_ms, config.confirmed_ttl_ms));
   if (config.confirmed_ttl_ms != 0) open.set_confirm_within_ms(config.ttl_ms);
   open.set_grace_ms(config.grace_ms);
   open.set_owner_id(config.owner_id);
+  open.set_follows_unanswered(follows_unanswered);
+  if (first.spec != nullptr) {
+    FillAsked(*first.spec, open.mutable_acquire());
+    open.mutable_acquire()->set_wait_ms(WaitMsOf(first.wait));
+    open.set_open_index(open_index);
+  }
   AppendFrame(to, Header(Opcode::kOpenSession, request_id), open);
 }
 
@@ -200,7 +209,7 @@ void FillAsked(const AcquireSpec& asked, pb::AcquireRequest* wire) {
 
 void RequestEncoder::Acquire(std::string& to, const MutationHead& head, const AcquireSpec& asked,
                              std::chrono::milliseconds wait, Sequence converts) {
-  const int64_t wait_ms = wait == kWaitWithoutLimit ? kWaitMsWithoutLimit : wait.count();
+  const int64_t wait_ms = WaitMsOf(wait);
   if (asked.is_plain() && asked.trace_id.empty() && converts.is_zero() &&
       PlainRequest::Fits(head, asked.name)) {
     PlainRequest request(head, asked.name);

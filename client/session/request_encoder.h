@@ -29,13 +29,20 @@ struct MutationHead {
 // What it asks for, without wait and mutation.
 void FillAsked(const AcquireSpec& asked, pb::AcquireRequest* wire);
 
+// An acquire that travels with the open.
+struct FirstAcquire {
+  const AcquireSpec* spec = nullptr;  // null: none
+  std::chrono::milliseconds wait{0};  // what is left of that in `spec`
+};
+
 class RequestEncoder {
  public:
   void Hello(std::string& to, const Greeting& greeting, uint64_t cluster_id,
              absl::string_view access_token = {}, bool wants_relay = false);
   static void StandbyHello(std::string& to, ClusterId cluster_id);
   void Open(std::string& to, uint32_t request_id, const SessionConfig& config,
-            absl::string_view nonce);
+            absl::string_view nonce, bool follows_unanswered, const FirstAcquire& first,
+            uint64_t open_index);
   // `new_nonce`: empty, or what only this client knows from then on.
   void Attach(std::string& to, uint32_t request_id, SessionId session, absl::string_view nonce,
               absl::string_view new_nonce, bool skips_confirmation);

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/session/operations/request_window.h"
 #include "client/session/replies.h"
+#include "client/session/request_encoder.h"
 #include "protocol/base/check.h"
 #include "protocol/base/reach.h"
 #include "protocol/base/text.h"
@@ -121,7 +122,7 @@ void SessionFsm::Close(LocalTime now) {
   context_.life = Life::kClosing;
   if (was_opening) {
     operations_.EndAll();
-    // Nothing is held. If the open has taken effect without our knowing, the TTL ends the session.
+    // If the open has taken effect without our knowing, the TTL ends the session.
     context_.actions.opened = OpenDone{.status = OpenStatus::kUnavailable,
                                        .message = "the session was closed while opening"};
     context_.FinishClose(false);
@@ -154,6 +155,7 @@ SessionState SessionFsm::state(LocalTime now) const {
 
 SessionActions SessionFsm::TakeActions(LocalTime now) {
   Advance(now);
+  if (link_.awaits_first_acquire()) link_.SendOpen(now, operations_.TakeFirstAcquire(now));
   if (link_.is_attached() && (context_.life == Life::kLive || close_waits_)) {
     operations_.SendDue(now);
     if (close_waits_ && operations_.IsEmpty()) {
@@ -295,7 +297,9 @@ bool SessionFsm::OnLinkReply(LocalTime now, const FrameView& frame) {
   const bool was_attached = link_.is_attached();
   const bool was_opening = context_.life == Life::kOpening;
   pb::AttachSessionReply news;
-  if (!link_.OnReply(now, frame, &news)) return false;
+  std::optional<pb::AcquireReply> first;
+  if (!link_.OnReply(now, frame, &news, &first)) return false;
+  if (first.has_value() && !operations_.OnFirstReply(now, *first)) return false;
   if (!link_.is_attached()) return true;
   if (was_attached) return context_.life != Life::kLive || operations_.OnMarks(news.marks());
   // A closing session must not reconcile: that would release its ended holds as unused.

@@ -119,6 +119,11 @@ class SessionFsm {
   // Returns the leader's address if a follower relays the session, and otherwise an empty string.
   [[nodiscard]] const std::string& relayed_to() const { return link_.relayed_to(); }
 
+  // Returns true if the next TakeActions sends an open that can carry an acquire (OpenKind).
+  [[nodiscard]] bool awaits_first_acquire() const { return link_.awaits_first_acquire(); }
+  // After a failed open: the kind of open with which a new session continues.
+  [[nodiscard]] OpenKind open_kind() const { return link_.open_kind(); }
+
   // Returns the errors of the addresses that an open has tried so far.
   [[nodiscard]] std::string DescribeSearch() {
     link_.NoteSilence();

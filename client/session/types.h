@@ -64,6 +64,17 @@ struct FinderOptions {
   int64_t relay_after_ms = 0;  // for this long, a search accepts only the leader itself
 };
 
+// What the next open of a session is like (docs/reference/protocol.md, "Sessions").
+enum class OpenKind : uint8_t {
+  kPlain,
+  // It carries the first acquire, if that is waiting and the cluster supports it. A refusal ends the
+  // session with kDeclined. A close does not wait for the open, so a grant would last until the
+  // session expires. To avoid that, cancel the acquire, and close the session once it is open.
+  kWithAcquire,
+  // An open with an acquire is unanswered. This one makes sure that it is not executed later.
+  kAfterUnanswered,
+};
+
 struct SessionConfig : FinderOptions {
   // The session uses only nodes of this cluster. If zero, it adopts the cluster of the first node.
   ClusterId cluster_id{};
@@ -89,6 +100,7 @@ struct SessionConfig : FinderOptions {
   // See OpenTerms (client_shared.h) and SessionOptions.
   int64_t linger_ms = 0;
   bool confirms_revocation_at_release = false;
+  OpenKind open_kind = OpenKind::kPlain;
 };
 
 // The initial values of a SessionFsm's counters. They are zero, except in tests and simulations
@@ -161,7 +173,8 @@ enum class OpenStatus : uint8_t {
   kUnavailable,
   kMisconfigured,  // every endpoint gave a permanent error
   kRefused,
-  kDenied,  // the cluster's policy does not allow the session
+  kDenied,    // the cluster's policy does not allow the session
+  kDeclined,  // the acquire of the open was refused at once, so the cluster has kept no session
   // These occur when a session is taken over with a session ticket:
   kTicketWasUsed,
   kHasEnded,

@@ -2,7 +2,7 @@ lockd_test(client_test LABEL unit
   SOURCES api/lock_tree_test.cc parts_test.cc calls/cluster_id_probe_test.cc calls/watch_progress_test.cc session/session_harness.cc session/session_acquire_test.cc session/session_hostile_test.cc
           session/session_lease_test.cc session/session_link_test.cc session/session_marks_test.cc session/session_convert_test.cc session/session_ticket_test.cc session/session_reconnect_test.cc api/fence_gate_test.cc
           session/acquire_spec_test.cc session/leader_finder_test.cc session/members_test.cc session/session_values_test.cc session/endpoint_errors_test.cc
-          net/client_tls_test.cc net/dial_queue_test.cc session/standby_plan_test.cc session/session_distance_test.cc session/session_relay_test.cc
+          net/client_tls_test.cc net/dial_queue_test.cc session/standby_plan_test.cc session/session_distance_test.cc session/session_relay_test.cc session/session_open_test.cc
   DEPS lockd_certificates lockd_client lockd_proto lockd_session_fsm)
 
 # The client and real nodes, without sockets and real time: the session machine, and the test kit for users.

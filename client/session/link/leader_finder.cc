@@ -43,7 +43,8 @@ std::optional<NodeHello> ParseHello(const FrameView& frame) {
                    .leader_address = follows ? leader.client_address() : "",
                    .offers_relay = (hello.features() & kClientFeatureRelay) != 0,
                    .is_parked = (hello.features() & kClientFeatureStandby) != 0,
-                   .requests_in_flight_max = hello.requests_in_flight_max()};
+                   .requests_in_flight_max = hello.requests_in_flight_max(),
+                   .open_index = hello.open_index()};
 }
 
 LeaderFinder::LeaderFinder(const FinderOptions& options, uint64_t seed, LinkActions& actions,

@@ -43,6 +43,7 @@ struct NodeHello {
   bool offers_relay = false;
   bool is_parked = false;  // the hello belongs to a standby connection
   uint32_t requests_in_flight_max = 0;
+  uint64_t open_index = 0;  // zero unless an open may carry an acquire
 
   [[nodiscard]] bool leads() const { return leader == node; }
 };

@@ -27,6 +27,7 @@ Link::Link(SessionContext& context, std::string nonce, uint64_t seed, LocalTime 
       random_(seed),
       finder_(context.config, random_.Next(), context.actions, context.endpoint_errors),
       decoder_(kClientFrameBytesMax),
+      open_kind_(context.config.open_kind),
       next_transmission_(used.transmission + 1),
       last_control_id_(used.control_id) {
   LOCKD_CHECK(nonce_.size() == kNonceBytes, "a nonce of ", nonce_.size(), " bytes");
@@ -87,7 +88,9 @@ LocalTime Link::PingAt(const Stake& stake) const {
     const int64_t every_ns =
         relies_on_standbys_ ? timeouts_.standby_ping_ns : timeouts_.quiet_ping_ns;
     const LocalTime quiet_at = std::max(pinged_at_, quiet_since) + every_ns;
-    at = std::min(at, std::max(quiet_at, busy_until_));
+    // Keep-alives still reveal a silent leader in time for the session. A grace has its own pings.
+    const LocalTime waiter_at = pinged_at_ + (stake.has_holds ? 0 : waiter_ping_ns_);
+    at = std::min(at, std::max({quiet_at, waiter_at, busy_until_}));
   }
   return at;
 }
@@ -132,7 +135,10 @@ void Link::OnBytes(LocalTime now, LinkId link, absl::string_view bytes) {
   if (found->hello.leader_address.empty()) fastest_step_ns_ = found->hello_ns;
   SetRoundTrip(std::max(context_.round_trip_ns, std::min(found->hello_ns, kRoundTripNsMax)));
   OnHello(now, found->hello);
-  SendOpenOrAttach(now);
+  if (open_kind_ == OpenKind::kWithAcquire && context_.session_id.is_zero()) {
+    open_index_ = found->hello.open_index;
+  }
+  if (!awaits_first_acquire()) SendOpenOrAttach(now);
 }
 
 // The cluster id is known and the node has announced that it leads, so the attach does not wait for
@@ -224,6 +230,8 @@ void Link::Disconnect() {
   context_.actions.send.clear();
   controls_.clear();
   members_request_id_ = 0;
+  open_index_ = 0;
+  waiter_ping_ns_ = 0;
   keep_alive_at_ = kNeverLocal;
   busy_until_ = LocalTime();
   was_standby_ = awaits_standby_hello_ = false;
@@ -265,18 +273,25 @@ uint32_t Link::NewControl(LocalTime now, Opcode opcode, uint64_t transmission) {
 }
 
 void Link::SendOpenOrAttach(LocalTime now) {
+  if (context_.session_id.is_zero()) return SendOpen(now, {});
   ++attaches_sent_;
-  std::string& to = context_.actions.send;
-  if (context_.session_id.is_zero()) {
-    const uint32_t request_id = NewControl(now, Opcode::kOpenSession, 0);
-    context_.encoder->Open(to, request_id, context_.config, nonce_);
-  } else {
-    const uint32_t request_id = NewControl(now, Opcode::kAttachSession, 0);
-    const bool takes_over = !nonce_before_.empty();
-    context_.encoder->Attach(to, request_id, context_.session_id,
-                             takes_over ? nonce_before_ : nonce_, takes_over ? nonce_ : "",
-                             /*skips_confirmation=*/context_.config.confirmed_ttl_ms != 0);
-  }
+  const uint32_t request_id = NewControl(now, Opcode::kAttachSession, 0);
+  const bool takes_over = !nonce_before_.empty();
+  context_.encoder->Attach(context_.actions.send, request_id, context_.session_id,
+                           takes_over ? nonce_before_ : nonce_, takes_over ? nonce_ : "",
+                           /*skips_confirmation=*/context_.config.confirmed_ttl_ms != 0);
+}
+
+// Only the first open of a nonce may carry an acquire. A refusal leaves no trace in the cluster, so
+// another copy could take the lock afterwards.
+void Link::SendOpen(LocalTime now, const FirstAcquire& first) {
+  ++attaches_sent_;
+  const uint32_t request_id = NewControl(now, Opcode::kOpenSession, 0);
+  const bool follows_unanswered = open_kind_ == OpenKind::kAfterUnanswered;
+  const bool has_acquire = controls_.back().has_acquire = first.spec != nullptr;
+  context_.encoder->Open(context_.actions.send, request_id, context_.config, nonce_,
+                         follows_unanswered, first, std::exchange(open_index_, 0));
+  open_kind_ = has_acquire || follows_unanswered ? OpenKind::kAfterUnanswered : OpenKind::kPlain;
 }
 
 // A keep-alive is due after a third of the TTL, minus a random jitter, so that sessions that were

@@ -36,6 +36,7 @@
 #include "protocol/frame_decoder.h"
 
 namespace lockd::client::pb {
+class AcquireReply;
 class AttachSessionReply;
 class Error;
 class OpenSessionReply;
@@ -43,6 +44,8 @@ class SessionTicket;
 }  // namespace lockd::client::pb
 
 namespace lockd::client {
+
+struct FirstAcquire;
 
 class Link {
  public:
@@ -68,12 +71,20 @@ class Link {
   // If the data is corrupt, calls Retry and returns false.
   bool NextFrame(LocalTime now, FrameView* frame);
 
+  // -- An open with an acquire (OpenKind) --
+  // Returns true if the open may carry an acquire, and waits for SendOpen.
+  [[nodiscard]] bool awaits_first_acquire() const { return open_index_ != 0; }
+  void SendOpen(LocalTime now, const FirstAcquire& first);
+  [[nodiscard]] OpenKind open_kind() const { return open_kind_; }
+
   // -- frames --
   void OnReason(const FrameView& frame);
   bool OnStandbyHello(LocalTime now, const FrameView& frame);
   // Handles the reply to one of the link's own requests. Stores in `update` what concerns the
-  // operations: the whole reply to an attach, or the marks in the reply to a keep-alive.
-  bool OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* update);
+  // operations: the whole reply to an attach, or the marks in the reply to a keep-alive. Stores in
+  // `first` the reply to an acquire that has travelled with the open.
+  bool OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* update,
+               std::optional<pb::AcquireReply>* first);
   // Handles NOT_LEADER or UNAVAILABLE in the reply to any request.
   void OnLeaderError(LocalTime now, const pb::Error& error);
   // Handles STALE_EPOCH: the session has since been attached on another connection. If only another
@@ -119,6 +130,7 @@ class Link {
     uint32_t request_id = 0;
     uint64_t transmission = 0;
     LocalTime sent_at{};
+    bool has_acquire = false;
   };
 
   // link.cc
@@ -143,6 +155,7 @@ class Link {
 
   // link_replies.cc
   bool OnOpenReply(LocalTime now, const Control& control, const pb::OpenSessionReply& reply);
+  bool OnOpenWithoutSession(LocalTime now, const pb::OpenSessionReply& reply);
   bool OnAttachReply(LocalTime now, const Control& control, const pb::AttachSessionReply& reply);
   bool OnError(LocalTime now, const Control& control, const pb::Error& error);
   // Returns true if the error has ended the open.
@@ -173,10 +186,13 @@ class Link {
   ConnectionEpoch epoch_;
   uint64_t attaches_sent_ = 0;  // includes opens
   size_t in_flight_max_ = 0;
+  OpenKind open_kind_;
+  uint64_t open_index_ = 0;  // of the hello, until the open is sent
 
   int64_t fastest_step_ns_ = 0;            // the hello or the fastest request on this connection
   LocalTime keep_alive_at_ = kNeverLocal;  // kAttached: when the next keep-alive is due
   LocalTime pinged_at_;                    // when the last ping or the attach was sent
+  int64_t waiter_ping_ns_ = 0;             // see PingReply.waiter_interval_ms
   LocalTime heard_at_;                     // when the last frame arrived
   LocalTime busy_until_{};                 // see SessionTimeouts::standby_busy_ns
   LocalTime limit_retries_until_ = kNeverLocal;  // set when an open first meets a limit

@@ -33,7 +33,8 @@ bool Link::OnStandbyHello(LocalTime now, const FrameView& frame) {
   return true;
 }
 
-bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* update) {
+bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* update,
+                   std::optional<pb::AcquireReply>* first) {
   if (frame.header.opcode == Opcode::kStatus) return OnMembers(now, frame);
   const auto found = std::find_if(controls_.begin(), controls_.end(), [&](const Control& control) {
     return control.request_id == frame.header.request_id;
@@ -55,7 +56,11 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
   switch (control.opcode) {
     case Opcode::kOpenSession: {
       pb::OpenSessionReply reply;
-      return Parse(frame, &reply) && OnOpenReply(now, control, reply);
+      if (!Parse(frame, &reply) || !context_.AcceptStamp(reply.stamp())) return false;
+      if (!control.has_acquire) return OnOpenReply(now, control, reply);
+      if (reply.has_acquire()) *first = reply.acquire();
+      return reply.session_id() == 0 ? OnOpenWithoutSession(now, reply)
+                                     : OnOpenReply(now, control, reply);
     }
     case Opcode::kAttachSession:
       return Parse(frame, update) && OnAttachReply(now, control, *update);
@@ -76,6 +81,7 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
         return false;
       }
       context_.lease.CreditPing(control.sent_at);
+      waiter_ping_ns_ = int64_t{reply.waiter_interval_ms()} * kNanosPerMilli;
       return true;
     }
     case Opcode::kCloseSession: {
@@ -90,9 +96,7 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
 }
 
 bool Link::OnOpenReply(LocalTime now, const Control& control, const pb::OpenSessionReply& reply) {
-  if (!IsId(reply.session_id()) || !IsId(reply.epoch()) || !context_.AcceptStamp(reply.stamp())) {
-    return false;
-  }
+  if (!IsId(reply.session_id()) || !IsId(reply.epoch())) return false;
   // If the reply took a whole TTL, the session may already have expired. The link reconnects and
   // repeats the open.
   if (now >= AddMs(control.sent_at, context_.config.ttl_ms)) return false;
@@ -100,9 +104,29 @@ bool Link::OnOpenReply(LocalTime now, const Control& control, const pb::OpenSess
   OnOpened();
   context_.lease.CreditRenewal(control.sent_at, ClusterTime(reply.stamp().cluster_time_ms()));
   context_.lease.CreditPing(control.sent_at);
+  if (reply.found() && open_kind_ == OpenKind::kAfterUnanswered && !control.has_acquire) {
+    // The acquire may have been executed. Only an attach returns the outcomes and marks since then.
+    epoch_ = ConnectionEpoch(reply.epoch());
+    SendOpenOrAttach(now);
+    return true;
+  }
   OnAttached(now, control.sent_at, ConnectionEpoch(reply.epoch()));
   // With several endpoints, a short session need not ask at all.
   if (context_.config.endpoints.size() == 1) AskForMembers(now);
+  return true;
+}
+
+bool Link::OnOpenWithoutSession(LocalTime now, const pb::OpenSessionReply& reply) {
+  const pb::AcquireResult result = reply.acquire().result();
+  const bool is_refused = result == pb::ACQUIRE_RESULT_BUSY || result == pb::ACQUIRE_RESULT_LIMIT ||
+                          result == pb::ACQUIRE_RESULT_DEADLOCK;
+  if (reply.has_acquire() && !is_refused) return false;
+  open_kind_ = OpenKind::kPlain;
+  if (is_refused) {
+    context_.FailOpen(OpenStatus::kDeclined, "the request was refused, so no session was opened");
+  } else {
+    SendOpenOrAttach(now);  // The open index was outdated.
+  }
   return true;
 }
 
@@ -174,6 +198,14 @@ bool Link::OnMembers(LocalTime now, const FrameView& frame) {
 }
 
 bool Link::OnError(LocalTime now, const Control& control, const pb::Error& error) {
+  if (control.has_acquire && (error.code() == pb::ERROR_CODE_INVALID_ARGUMENT ||
+                              error.code() == pb::ERROR_CODE_PERMISSION_DENIED ||
+                              error.code() == pb::ERROR_CODE_RESOURCE_EXHAUSTED)) {
+    // Nothing was executed. Separate requests show whether the open or the acquire is at fault.
+    open_kind_ = OpenKind::kPlain;
+    SendOpenOrAttach(now);
+    return true;
+  }
   context_.endpoint_errors.Note(server_address_, error.message());
   const bool is_open = control.opcode == Opcode::kOpenSession;
   if (error.code() == pb::ERROR_CODE_PERMISSION_DENIED && has_fallback_ && !is_attached()) {

@@ -115,12 +115,17 @@ void Acquires::SendQueued(LocalTime now) {
       continue;
     }
     if (!sender_.MaySendAcquire(now) || WaitsForFeatureLevel(operation->spec)) return;
-    queue_.PopToSend(now);
-    Request& request = window_.Add(RequestKind::kAcquire, operation->id);
-    table_.SetAcquireId(*operation, request.sequence);
-    if (operation->as<Converting>() != nullptr) conversions_.OnSending(*operation);
-    sender_.Send(now, request);
+    sender_.Send(now, TakeQueued(now));
   }
+}
+
+Request& Acquires::TakeQueued(LocalTime now) {
+  Operation& operation = *queue_.front();
+  queue_.PopToSend(now);
+  Request& request = window_.Add(RequestKind::kAcquire, operation.id);
+  table_.SetAcquireId(operation, request.sequence);
+  if (operation.as<Converting>() != nullptr) conversions_.OnSending(operation);
+  return request;
 }
 
 // A deadlock warning is optional, and a server below feature level 2 would refuse the whole request

@@ -55,6 +55,8 @@ class Acquires {
   OperationId Start(LocalTime now, const AcquireSpec& spec);
   // Sends queued requests in the order of their calls, as far as the sender allows.
   void SendQueued(LocalTime now);
+  // Moves the request at the front of the queue to the window, without sending it.
+  Request& TakeQueued(LocalTime now);
 
   // Completes an acquire with `status`, and cancels its request if that has been sent. A conversion
   // that has been sent completes later (Conversions::Cancel). Does nothing if the operation is

@@ -1,7 +1,10 @@
 #include "client/session/operations/operations.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 #include "client/session/replies.h"
+#include "client/session/request_encoder.h"
 #include "protocol/base/check.h"
 #include "protocol/client_messages.h"
 
@@ -104,11 +107,21 @@ void Operations::SendDue(LocalTime now) {
   acquires_.SendQueued(now);
 }
 
+FirstAcquire Operations::TakeFirstAcquire(LocalTime now) {
+  // A cluster that accepts such an open is beyond this level.
+  context_.feature_level = std::max(context_.feature_level, kModesFeatureLevel);
+  const Operation* const first = queue_.front();
+  if (first == nullptr || !window_.last().is_zero()) return {};
+  acquires_.TakeQueued(now);
+  return {.spec = &first->spec, .wait = first->progress()->server_wait};
+}
+
 Stake Operations::stake() const {
   const Operation* const next = queue_.front();
   const bool needs_level =
       value_changes_.has_deferred() || (next != nullptr && next->spec.may_deadlock);
   Stake stake{.can_be_lost = table_.size() > queue_.size(),
+              .has_holds = hold_count() > 0,
               .unanswered_since = window_.in_flight_since(),
               .needs_feature_level = needs_level && context_.feature_level == 0};
   const Request* const oldest = window_.Oldest();
@@ -182,6 +195,11 @@ bool Operations::OnReply(LocalTime now, Request& request, const FrameView& frame
     }
   }
   LOCKD_UNREACHABLE("request kind");
+}
+
+bool Operations::OnFirstReply(LocalTime now, const pb::AcquireReply& reply) {
+  Request* const request = window_.Find(Sequence(1));
+  return request != nullptr && acquires_.OnReply(now, *request, reply);
 }
 
 bool Operations::OnReleaseReply(Request& request, const pb::ReleaseReply& reply) {

@@ -47,6 +47,8 @@ class SessionTicket;
 
 namespace lockd::client {
 
+struct FirstAcquire;
+
 class Operations {
  public:
   // The first request gets the sequence number after `used`. `context` must outlive this object.
@@ -95,6 +97,9 @@ class Operations {
   // Sends what the limits allow: first the resends, then releases, cancels and value changes, then
   // acquires. Call it only while the session is attached.
   void SendDue(LocalTime now);
+  // Returns the session's first request if it is waiting, for the open to carry. Unless
+  // OnFirstReply follows, it is sent again like any unanswered request.
+  [[nodiscard]] FirstAcquire TakeFirstAcquire(LocalTime now);
 
   // -- Frames --
   // Applies the marks and outcomes that the session has missed, and reconciles.
@@ -103,6 +108,7 @@ class Operations {
   // another way, for example an acquire by the reply to its cancel.
   [[nodiscard]] Request* FindInFlight(uint32_t request_id);
   bool OnReply(LocalTime now, Request& request, const FrameView& frame);
+  bool OnFirstReply(LocalTime now, const pb::AcquireReply& reply);
   bool OnError(LocalTime now, Request& request, const pb::Error& error);
   bool OnOutcome(LocalTime now, const pb::AcquireOutcome& outcome) {
     return acquires_.OnOutcome(now, outcome);

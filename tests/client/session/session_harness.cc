@@ -140,6 +140,7 @@ void SessionHarness::Hello(uint64_t node_id, uint64_t leader_id, const std::stri
   hello.set_node_id(node_id);
   hello.set_frame_bytes_max(kClientFrameBytesMax);
   hello.set_requests_in_flight_max(4'096);
+  hello.set_open_index(open_index);
   hello.mutable_leader()->set_node_id(leader_id);
   hello.mutable_leader()->set_client_address(leader);
   Reply(Opcode::kHello, 0, hello);
@@ -225,6 +226,7 @@ void SessionHarness::PingReply(const Sent<pb::PingRequest>& ping) {
   pb::PingReply reply;
   *reply.mutable_stamp() = stamp_;
   reply.set_epoch(ping.message.epoch());
+  reply.set_waiter_interval_ms(waiter_interval_ms);
   reply.set_transmission(ping.message.transmission());
   Reply(Opcode::kPing, ping.request_id, reply);
 }

@@ -111,6 +111,10 @@ class SessionHarness {
     }
     return Take<Message>();
   }
+  template <typename Message>
+  [[nodiscard]] bool IsNext() const {
+    return !frames_.empty() && frames_.front().header.opcode == OpcodeOf<Message>::kValue;
+  }
   [[nodiscard]] bool NothingSent() const { return frames_.empty(); }
   [[nodiscard]] size_t sent_count() const { return frames_.size(); }
 
@@ -154,6 +158,10 @@ class SessionHarness {
 
   // The stamp of replies: each is one index and 1 ms newer. A test may change it.
   pb::Stamp& stamp() { return stamp_; }
+
+  // What later hellos and replies to pings contain.
+  uint64_t open_index = 0;
+  uint32_t waiter_interval_ms = 0;
 
   // -- operations --
   OperationId Acquire(absl::string_view name, int64_t wait_ms, int64_t max_hold_ms = 0);

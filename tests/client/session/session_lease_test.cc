@@ -313,5 +313,68 @@ TEST(SessionMaxHold, EndsTheHoldAndNotTheSession) {
   EXPECT_FALSE(harness.Release(hold));  // nothing is left to release
 }
 
+// ---- A leader with many clients
+
+// Answers every request for so long, and returns the number of pings.
+int CountPings(SessionHarness& harness, int64_t ms) {
+  int pings = 0;
+  for (int64_t step = 0; step < ms / 100; ++step) {
+    harness.Advance(100);
+    while (!harness.NothingSent()) {
+      if (harness.IsNext<pb::PingRequest>()) {
+        ++pings;
+        harness.PingReply(harness.Take<pb::PingRequest>());
+      } else {
+        harness.KeepAliveReply(harness.Take<pb::KeepAliveRequest>());
+      }
+    }
+  }
+  return pings;
+}
+
+OperationId WaitAtBusyLeader(SessionHarness& harness, uint32_t interval_ms) {
+  harness.waiter_interval_ms = interval_ms;
+  harness.Open();
+  const OperationId wait = harness.Acquire("a", kWaitForever);
+  harness.AcquireReply(harness.Take<pb::AcquireRequest>(), pb::ACQUIRE_RESULT_QUEUED);
+  return wait;
+}
+
+TEST(ManyClients, AWaiterPingsLessUntilItIsGranted) {
+  SessionHarness harness;
+  const OperationId wait = WaitAtBusyLeader(harness, 5'000);
+  EXPECT_EQ(CountPings(harness, 18'000), 4);
+  harness.Outcome(1, pb::ACQUIRE_RESULT_GRANTED, 7);
+  EXPECT_TRUE(harness.IsHeld(wait));
+  EXPECT_EQ(harness.state(), SessionState::kHealthy);
+  EXPECT_EQ(CountPings(harness, 1'000), 2);
+}
+
+TEST(ManyClients, AWaiterPingsAsUsualWhenTheClientsHaveGone) {
+  SessionHarness harness;
+  WaitAtBusyLeader(harness, 5'000);
+  EXPECT_EQ(CountPings(harness, 1'000), 1);
+  harness.waiter_interval_ms = 0;
+  EXPECT_GE(CountPings(harness, 10'000), 8);
+}
+
+TEST(ManyClients, AWaiterWithAGracePingsAsUsual) {
+  SessionConfig config = SessionHarness::Config();
+  config.grace_ms = 10'000;
+  SessionHarness harness(config);
+  WaitAtBusyLeader(harness, 5'000);
+  EXPECT_GE(CountPings(harness, 10'000), 16);
+}
+
+TEST(ManyClients, AWaiterLeavesASilentLeaderBeforeJeopardy) {
+  for (int64_t silent_at_ms = 1'000; silent_at_ms < 8'000; silent_at_ms += 500) {
+    SessionHarness harness;
+    WaitAtBusyLeader(harness, UINT32_MAX);
+    CountPings(harness, silent_at_ms);
+    while (harness.fsm().is_attached()) harness.AdvanceToWakeup();
+    EXPECT_EQ(harness.state(), SessionState::kHealthy) << silent_at_ms;
+  }
+}
+
 }  // namespace
 }  // namespace lockd::client

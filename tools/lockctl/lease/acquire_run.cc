@@ -312,10 +312,7 @@ void AcquireRun::ExitUnconfirmed(int exit_status) {
     PrintUnconfirmedRelease(lock_);
     return Exit(exit_status);
   }
-  PrintMessage(absl::StrCat(
-      "warning: the cluster has not confirmed the withdrawal, so the request for ",
-      ShownNames(lock_.claims), " may still be granted, and then blocks the lock for up to ",
-      FormatDurationMs(lock_.session.ttl.count()), "; lockctl unlock --now ends such a hold"));
+  PrintUnconfirmedWithdrawal(lock_);
   Exit(exit_status == lock_.conflict_exit_status ? kExitFailure : exit_status);
 }
 

@@ -62,7 +62,7 @@ void Acquirer::Start() {
 
 std::optional<int> Acquirer::Cancel(int signal) {
   if (is_giving_up_) return lock_.conflict_exit_status;
-  if (!hold_.session) return kExitSignalBase + signal;
+  if (!hold_.session && !has_requested_early_) return kExitSignalBase + signal;
   cancelled_by_ = signal;
   pause_.cancel();
   if (is_request_pending_) cancel_acquire_.emit(boost::asio::cancellation_type::all);
@@ -86,13 +86,11 @@ milliseconds Acquirer::TimeLeft() const {
 }
 
 void Acquirer::Wait() {
-  const bool only_opens = !waits_since_.has_value();
   LockRequest request{.claims = lock_.claims,
                       .options = lock_.acquire,
                       .value = lock_.value,
                       .waited_for_by = HoldsAround()};
-  if (!only_opens) request.options.wait = TimeLeft();
-  if (only_opens && lock_.acquire.wait != kTry) request.options.wait = kWaitWithoutLimit;
+  if (waits_since_.has_value()) request.options.wait = TimeLeft();
   if (lock_.until_done) request.options.at_least = milliseconds(0);
   request.on_deadlock = [this](const std::string& cycle) {
     PrintMessage(absl::StrCat(ShownNames(lock_.claims), " may never be free: ", cycle));
@@ -100,12 +98,16 @@ void Acquirer::Wait() {
   internal::WaitTerms terms{
       .cluster = cluster_id_,
       .may_change_cluster = lock_.again,  // so that an election survives a restore from a backup
-      .trusts_endpoints = !only_opens,
+      .trusts_endpoints = true,
+      .starts_when_open = !waits_since_.has_value(),
       // A request in the queue would prevent the holder from marking the job as done (releaser.cc).
       .is_poll = lock_.until_done,
-      .only_opens = only_opens,
       .on_setback = [this](const absl::Status& why) { return OnSetback(why); },
       .on_request = [this](const Session& session) { OnRequest(session); }};
+  // If lockctl gives an unanswered open up, its grant expires. That must not delay the lock further.
+  if (lock_.acquire.at_least.count() == 0 && lock_.acquire.lock_delay.count() == 0) {
+    terms.on_early_request = [this] { has_requested_early_ = true; };
+  }
   is_request_pending_ = true;
   const auto start = [&](const auto& /*shared*/, boost::asio::cancellation_slot slot, auto done) {
     internal::StartWait(source_, std::move(request), std::move(terms), slot, std::move(done));
@@ -117,6 +119,7 @@ void Acquirer::Wait() {
 
 // A session is usually lost because this machine was asleep or cut off for too long.
 bool Acquirer::OnSetback(const absl::Status& why) {
+  has_requested_early_ = false;
   if (waits_since_.has_value() && TimeLeft() == kTry) return false;
   if (!absl::IsAborted(why)) {
     if (!lock_.quiet && !IsSameFailure(why, connect_error_)) {
@@ -138,13 +141,15 @@ bool Acquirer::OnSetback(const absl::Status& why) {
 
 void Acquirer::OnRequest(const Session& session) {
   connect_error_ = absl::OkStatus();
+  if (!waits_since_.has_value()) waits_since_ = BootClock::now();
   hold_.session = session;
   hold_.linger = Linger(lock_);
   wait_report_.Begin(session.id());
 }
 
 void Acquirer::OnWaited(internal::WaitResult result) {
-  is_request_pending_ = false;
+  is_request_pending_ = has_requested_early_ = false;
+  if (result.may_be_granted) PrintUnconfirmedWithdrawal(lock_);
   cluster_id_ = result.cluster;
   hold_.lock = std::move(result.acquired.lock);
   hold_.granted_at = BootClock::now();
@@ -152,10 +157,8 @@ void Acquirer::OnWaited(internal::WaitResult result) {
     Finish(kExitSignalBase + cancelled_by_);  // The grant may have arrived just before the signal.
   } else if (!result.open_error.ok()) {
     OnUnopened(result);
-  } else if (!waits_since_.has_value()) {
-    waits_since_ = BootClock::now();
-    Wait();
   } else {
+    if (!waits_since_.has_value()) waits_since_ = BootClock::now();  // A refusal needs no session.
     OnAcquired(result.acquired);
   }
 }

@@ -44,7 +44,6 @@ class Acquirer {
 
  private:
   void MakeSource();
-  // Only connects while `waits_since_` is not set.
   void Wait();
   bool OnSetback(const absl::Status& why);
   void OnRequest(const Session& session);
@@ -82,7 +81,8 @@ class Acquirer {
   std::chrono::milliseconds retry_pause_{0};
   std::chrono::milliseconds confirm_within_{0};  // zero unless a lease asks for a confirmation
   bool is_request_pending_ = false;
-  int cancelled_by_ = 0;  // a signal
+  bool has_requested_early_ = false;  // with the open, so a grant is possible without a session
+  int cancelled_by_ = 0;              // a signal
   bool is_giving_up_ = false;
 };
 

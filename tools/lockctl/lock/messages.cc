@@ -29,6 +29,13 @@ void PrintUnconfirmedRelease(const LockArguments& lock) {
                             FormatDurationMs(lock.session.ttl.count()), " at the latest"));
 }
 
+void PrintUnconfirmedWithdrawal(const LockArguments& lock) {
+  PrintMessage(absl::StrCat(
+      "warning: the cluster has not confirmed the withdrawal, so the request for ",
+      ShownNames(lock.claims), " may still be granted, and then blocks the lock for up to ",
+      FormatDurationMs(lock.session.ttl.count()), "; lockctl unlock --now ends such a hold"));
+}
+
 void PrintUnmarked(const LockArguments& lock, const std::string& why) {
   PrintMessage(absl::StrCat("the command has succeeded, but ", ShownNames(lock.claims),
                             " could not be marked as done, so the job may run again: ", why));

@@ -21,6 +21,7 @@ void PrintMessage(const std::string& message);
 // a job is alive.
 void PrintWithoutWaiting(const std::string& message);
 void PrintUnconfirmedRelease(const LockArguments& lock);
+void PrintUnconfirmedWithdrawal(const LockArguments& lock);
 void PrintUnmarked(const LockArguments& lock, const std::string& why);
 // Returns true with --verbose, and at a terminal unless --quiet or --json is given.
 [[nodiscard]] bool ReportsProgress(const Arguments& arguments, const LockArguments& lock);
