@@ -35,6 +35,8 @@ type session struct {
 	pausedUntil  time.Time // after RESOURCE_EXHAUSTED, or zero
 	overload     string    // the message of that error
 
+	waiterInterval time.Duration // of pings, if the leader has many clients
+
 	// An acquire stays here until the cluster has confirmed its end. So the cluster has no hold
 	// that is unknown to the client, and Reconcile is not needed.
 	acquires map[uint64]*acquire
@@ -121,6 +123,7 @@ func (s *session) retire() bool {
 
 func (s *session) detach() {
 	s.isAttached, s.isBusy, s.isPinging, s.renewalSince, s.pausedUntil = false, false, false, time.Time{}, time.Time{}
+	s.waiterInterval = 0
 }
 
 func (s *session) isRenewalLate(timeout time.Duration) bool {
@@ -162,6 +165,9 @@ func (s *session) isPingDue() bool {
 	interval := clamp(c.config.outageMax()/10, 100*time.Millisecond, 500*time.Millisecond)
 	if c.config.Grace > 0 {
 		return s.checkedAt-s.lease.pingedAt > interval
+	}
+	if s.holds == 0 && s.checkedAt-s.lease.pingedAt < s.waiterInterval {
+		return false // Renewals still reveal silence in time.
 	}
 	return !s.isEmpty() && time.Since(c.link.heardAt) > interval
 }
@@ -232,6 +238,7 @@ func (s *session) onReply(op opcode, reply proto.Message, sent time.Duration) {
 	case *pb.Error:
 		s.onError(op, m)
 	case *pb.PingReply:
+		s.waiterInterval = time.Duration(m.WaiterIntervalMs) * time.Millisecond
 		if m.Epoch == s.epoch {
 			s.lease.pingedAt = sent
 		}

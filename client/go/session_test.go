@@ -187,6 +187,30 @@ func TestFirstCheckAfterSuspendReportsTheLoss(t *testing.T) {
 	}
 }
 
+func TestOnlyAWaiterWithoutAGracePingsABusyLeaderLess(t *testing.T) {
+	t.Parallel()
+	for _, each := range []struct {
+		grace, sincePing time.Duration
+		holds            int
+		isDue            bool
+	}{
+		{sincePing: 4 * time.Second},
+		{sincePing: 6 * time.Second, isDue: true},
+		{sincePing: time.Second, holds: 1, isDue: true},
+		{sincePing: time.Second, grace: 10 * time.Second, isDue: true},
+	} {
+		s := &session{client: &Client{config: Config{TTL: 10 * time.Second, Grace: each.grace}, link: &link{}},
+			callers: 1, holds: each.holds, checkedAt: each.sincePing}
+		s.onReply(opPing, &pb.PingReply{WaiterIntervalMs: 5000}, 0)
+		if s.isPingDue() != each.isDue {
+			t.Errorf("wrong decision for %+v", each)
+		}
+		if s.detach(); !s.isPingDue() {
+			t.Errorf("the interval has outlived its connection for %+v", each)
+		}
+	}
+}
+
 func TestSuspendWakesWaitersAndLeavesTheSessionToExpire(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, usual)

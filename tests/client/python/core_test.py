@@ -187,6 +187,31 @@ class CoreTest(unittest.TestCase):
         self.assertRegex(hold.loss, "grace period of 3 s")
         self.assertEqual(self.sent(wire.OPEN)[0].grace_ms, 3000)
 
+    def pings_within(self, seconds: float) -> int:
+        before = len(self.sent(wire.PING))
+        self.run_for(seconds)
+        return len(self.sent(wire.PING)) - before
+
+    def test_only_a_waiter_without_a_grace_pings_a_busy_leader_less(self) -> None:
+        for grace, while_waiting in ((0, range(3, 5)), (10, range(30, 42))):
+            self.start("a", grace=grace)
+            self.nodes["a"] = {wire.ACQUIRE: QUEUED, wire.PING: pb.PingReply(waiter_interval_ms=5000)}
+            waiter = self.acquire(1)
+            self.assertIn(self.pings_within(20), while_waiting)
+            self.grant(1)
+            self.assertGreater(waiter.remaining(self.now), TTL / 2)
+            self.assertGreaterEqual(self.pings_within(2), 3)
+
+    def test_a_waiter_that_pings_less_keeps_its_session_if_the_leader_falls_silent(self) -> None:
+        for silent_at in range(1, 8):
+            self.start("a")
+            self.nodes["a"] = {wire.ACQUIRE: QUEUED, wire.PING: pb.PingReply(waiter_interval_ms=60_000), **members("b")}
+            self.nodes["b"] = {}
+            self.acquire(silent_at)
+            self.nodes["a"] = FROZEN
+            self.run_for(TTL / 2)
+            self.assertEqual((len(self.sent(wire.ATTACH, "b")), self.sent(wire.OPEN, "b")), (1, []))
+
     def test_the_maximum_hold_time_counts_from_the_grant_and_spares_other_holds(self) -> None:
         other = self.acquire()
         self.nodes["a"] = {wire.ACQUIRE: QUEUED, wire.RELEASE: pb.ReleaseReply(result=pb.RELEASE_RESULT_STALE),

@@ -36,6 +36,7 @@ class Session:
         self._idle_since = NEVER
         self._ping_after = min(max(config.silence_max / 10, 0.1), 0.5)
         self._pinged_at = -NEVER
+        self._waiter_interval = 0.0  # of pings, if the leader has many clients
         self._is_in_jeopardy = False
 
     def is_overdue(self, now: float) -> bool:
@@ -108,6 +109,8 @@ class Session:
     def _ping(self, link: Link, now: float) -> float:
         """Pings reveal a silent leader long before the lease ends. A grace needs them even on a busy connection."""
         due_at = (self._pinged_at if self._config.grace else link.heard_at) + self._ping_after
+        if now >= due_at and self._waiter_interval and not self._config.grace and not self.locks.has_holds():
+            due_at = max(due_at, self._pinged_at + self._waiter_interval)  # Renewals still reveal silence in time.
         if now < due_at:
             return due_at
         self._transmission += 1
@@ -166,6 +169,7 @@ class Session:
                 self._hold_clock.on_renewal(sent, reply.stamp.cluster_time_ms)
                 self._on_attached(link, reply.epoch, sent, now)
         elif opcode == wire.PING:
+            self._waiter_interval = reply.waiter_interval_ms / 1000
             if self.locks.lease and reply.epoch == self._epoch:
                 self.locks.lease.confirm(sent, now)
         else:

@@ -21,6 +21,7 @@ interface Pb {
   interface KeepAliveReply { int STAMP = 1, MARKS = 3; }
   interface CloseSessionRequest { int SESSION_ID = 1; }
   interface PingRequest { int SESSION_ID = 1, EPOCH = 2, TRANSMISSION = 3; }
+  interface PingReply { int WAITER_INTERVAL_MS = 4; }
   interface SessionEnded { int SESSION_ID = 2, REASON = 3; }
   interface NotLeader { int LEADER = 2; }
   interface Mutation { int SESSION_ID = 1, SEQUENCE = 2, ACKNOWLEDGED_THROUGH = 3, ACKNOWLEDGED_ACQUIRE_IDS = 4; }

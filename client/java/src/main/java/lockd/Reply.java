@@ -43,6 +43,9 @@ sealed interface Reply {
   record Renewal(long sessionId, long epoch, List<Outcome> outcomes, List<Long> revoked, long clusterTimeMs)
       implements Reply {}
 
+  /** The interval, in nanoseconds, is 0 unless the leader has many clients. */
+  record Pinged(long waiterInterval) implements Reply {}
+
   /** In the order of AcquireResult, from 1. */
   enum Result { GRANTED, QUEUED, BUSY, TIMED_OUT, CANCELLED, LIMIT, DEADLOCK, NO_HOLD }
 
@@ -90,7 +93,8 @@ sealed interface Reply {
       case Frame.GET_LOCK -> new State(lockInfo(it.message(Pb.GetLockReply.LOCK)),
           it.message(Pb.GetLockReply.STAMP).number(Pb.Stamp.APPLIED_INDEX));
       case Frame.STATUS -> members(it);
-      case Frame.CLOSE, Frame.PING, Frame.WATCH -> new Done();
+      case Frame.PING -> new Pinged((it.number(Pb.PingReply.WAITER_INTERVAL_MS) & 0xFFFFFFFFL) * Clock.MILLISECOND);
+      case Frame.CLOSE, Frame.WATCH -> new Done();
       default -> throw new ProtocolException("the node sent a frame with the unexpected opcode " + opcode);
     };
   }

@@ -31,6 +31,7 @@ final class Session {
   private long renewAt = NEVER;
   private long keepAliveSentAt;
   private long pingSentAt;
+  private long waiterInterval; // of pings
   private long idleSince = NEVER;
 
   Session(Engine engine, Settings settings, long startAt) {
@@ -112,7 +113,9 @@ final class Session {
     // Pings reveal a silent leader long before the lease ends, and renew the grace period.
     long pingAfter = Math.min(Math.max(settings.outageMax() / 10, 100 * MILLISECOND), 500 * MILLISECOND);
     long since = settings.grace() > 0 ? pingSentAt : isEmpty ? NEVER : link.heardAt;
-    if (!isPinging && now >= since + pingAfter) {
+    // While a waiter pings less, renewals still reveal silence in time.
+    boolean mayWait = settings.grace() == 0 && locks.open.isEmpty() && now < pingSentAt + waiterInterval;
+    if (!isPinging && !mayWait && now >= since + pingAfter) {
       pingSentAt = now;
       isPinging = true;
       send(link, Frame.PING, Requests.ping(id(), epoch, ++transmission), now);
@@ -148,7 +151,8 @@ final class Session {
         onFailure(opcode, failure, now);
       } else if (reply instanceof Reply.Renewal renewal) {
         onRenewal(link, opcode, renewal, sentAt, now);
-      } else if (opcode == Frame.PING) { // The node has checked the epoch.
+      } else if (reply instanceof Reply.Pinged pinged) { // The node has checked the epoch.
+        waiterInterval = pinged.waiterInterval();
         locks.lease.renewGrace(sentAt, now);
       } else if (opcode == Frame.CLOSE) {
         hasEnded = true;

@@ -81,6 +81,7 @@ public class SchemaTest {
     assertReply(new Reply.Renewal(0, 3, List.of(granted(1, 2)), List.of(4L, 5L), 0), Frame.ATTACH, "AttachSessionReply",
         "epoch: 3 outcomes { " + OUTCOME + "} " + MARKS);
     assertReply(new Reply.Renewal(0, 0, List.of(), List.of(4L, 5L), 0), Frame.KEEP_ALIVE, "KeepAliveReply", MARKS);
+    assertReply(new Reply.Pinged(5 * Clock.SECOND), Frame.PING, "PingReply", "waiter_interval_ms: 5000");
     assertReply(new Reply.Marked(1, List.of(4L, 5L)), Frame.HOLD_MARKED, "HoldMarked", "session_id: 1 " + MARKS);
     assertReply(new Reply.Members(List.of("a:1", "")), Frame.STATUS, "StatusReply",
         "members { client_address: 'a:1' } members { peer_address: 'b:2' }");

@@ -44,6 +44,21 @@ public class SessionTest {
     assertEquals(1, answerAll(Frame.KEEP_ALIVE));
   }
 
+  @Test
+  public void aWaiterPingsABusyLeaderLessUntilItIsGranted() throws ProtocolException {
+    session.locks.add(new Waiter(LockRequest.exclusive("a"), now, NEVER, List.of()));
+    session.step(link, true, now);
+    assertEquals(1, answerAll(Frame.ACQUIRE, new Reply.Outcome(0, 0, Reply.Result.QUEUED, null, "")));
+    runUntil(1);
+    assertEquals(1, answerAll(Frame.PING, new Reply.Pinged(5 * SECOND)));
+    runUntil(2);
+    assertEquals(NEVER, link.silentSince());
+    Reply.Grant grant = new Reply.Grant(42, 42, Hold.Previous.RELEASED, 0);
+    session.locks.onOutcome(new Reply.Outcome(17, 1, Reply.Result.GRANTED, grant, ""), now);
+    session.step(link, true, now);
+    assertEquals(1, answerAll(Frame.PING, new Reply.Pinged(5 * SECOND)));
+  }
+
   private void runUntil(int seconds) {
     while (now < seconds * SECOND) {
       now += 100 * MILLISECOND;
@@ -51,11 +66,15 @@ public class SessionTest {
     }
   }
 
-  /** Returns the number of requests that were unanswered. */
   private int answerAll(int opcode) throws ProtocolException {
+    return answerAll(opcode, new Reply.Renewal(0, 1, List.of(), List.of(), 0));
+  }
+
+  /** Returns the number of requests that were unanswered. */
+  private int answerAll(int opcode, Reply reply) throws ProtocolException {
     int count = 0;
     for (; link.silentSince() != NEVER; count++) {
-      link.dispatch(new Frame(opcode, ++requestId, new Reply.Renewal(0, 1, List.of(), List.of(), 0)), now);
+      link.dispatch(new Frame(opcode, ++requestId, reply), now);
     }
     return count;
   }
