@@ -382,7 +382,8 @@ absl::Status Server::ListenForApi(const DescriptorBudget& descriptors) {
   options.cluster_info = [this] {
     const node::Node& node = runner_->node();
     return api::ClusterInfo{.id = node.database().cluster_id(),
-                            .is_in_event_ids = node.database().feature_level() >= 4};
+                            .is_in_event_ids = node.database().feature_level() >= 4,
+                            .open_index = node.database().open_index()};
   };
   api_port_ = std::make_unique<api::ApiPort>(io_, std::move(options));
   return api_port_->Listen(*config_.api_listen);

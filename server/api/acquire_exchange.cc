@@ -52,7 +52,13 @@ void AcquireExchange::Begin() {
     }
     lease_.nonce = DeriveNonce(link().principal.value_or(std::string(kAnonymous)), request_);
   }
-  Call(Opcode::kOpenSession, StartOver());
+  pb::OpenSessionRequest open = StartOver();
+  if (link().cluster.open_index != 0) {
+    open.set_open_index(link().cluster.open_index);
+    *open.mutable_acquire() = request_.acquire;
+    has_acquired_ = true;
+  }
+  Call(Opcode::kOpenSession, open);
 }
 
 // ---- Replies
@@ -99,8 +105,13 @@ void AcquireExchange::OnOpened(absl::string_view payload) {
   epoch_ = reply.epoch();
   term_ = reply.stamp().term();
   is_sole_ = !reply.found() || !has_secret();
+  has_acquired_ = has_acquired_ && is_sole_ && lease_.session_id != 0;
   if (ending_) return Withdraw();
-  Acquire();
+  if (reply.has_acquire() && reply.acquire().result() != pb::ACQUIRE_RESULT_QUEUED) {
+    return OnOutcome(reply.acquire(), reply.stamp());
+  }
+  if (lease_.session_id == 0) return Call(Opcode::kOpenSession, StartOver());  // It was outdated.
+  Acquire();  // If it is queued already, this asks for its outcome.
 }
 
 void AcquireExchange::OnAttached(absl::string_view payload) {
@@ -133,6 +144,7 @@ void AcquireExchange::OnOutcome(const Outcome& outcome, const pb::Stamp& stamp) 
                             queues() ? "the lock did not become available within wait_ms"
                                      : "the lock is not available; set wait_ms to wait for it");
   }
+  if (ending_ && lease_.session_id == 0) return Finish(*ending_);
   // The session can never hold a lock now. While it lives, it repeats this result to every request
   // with the same secret.
   Close();
@@ -165,8 +177,13 @@ void AcquireExchange::OnError(Opcode opcode, const pb::Error& error) {
   const bool is_new_work = opcode == Opcode::kOpenSession || opcode == Opcode::kAcquire;
   if (code == pb::ERROR_CODE_RESOURCE_EXHAUSTED && !is_new_work && !ending_) return Repeat();
   if (ending_) return OnWithdrawalError(opcode, error);
+  // An open without a reply may have taken the lock, so a limit must not pass for a refusal.
+  if (opcode == Opcode::kOpenSession && has_acquired_ &&
+      (IsTemporary(error) || (has_met_failover_ && code == pb::ERROR_CODE_RESOURCE_EXHAUSTED))) {
+    return Retry(Opcode::kOpenSession, OpenRequest());
+  }
   // Callers look for the member's name, which the message of an older leader lacks.
-  if (opcode == Opcode::kOpenSession && code == pb::ERROR_CODE_INVALID_ARGUMENT &&
+  if (opcode == Opcode::kOpenSession && code == pb::ERROR_CODE_INVALID_ARGUMENT && !has_acquired_ &&
       request_.confirm_within_ms != 0) {
     return Finish(InvalidResponse(
         absl::StrCat("cannot open a lease with confirm_within_ms: ", EscapeName(error.message()))));
@@ -195,6 +212,7 @@ void AcquireExchange::OnError(Opcode opcode, const pb::Error& error) {
 
 void AcquireExchange::OnWithdrawalError(Opcode opcode, const pb::Error& error) {
   const pb::ErrorCode code = error.code();
+  if (opcode == Opcode::kOpenSession) return IsTemporary(error) ? Withdraw() : Finish(*ending_);
   const bool may_block = has_acquired_ && opcode != Opcode::kCloseSession;
   if (retries_withdrawal_ && may_block) {
     if (IsTemporary(error) || code == pb::ERROR_CODE_RESOURCE_EXHAUSTED) return Probe();
@@ -246,7 +264,12 @@ pb::OpenSessionRequest AcquireExchange::StartOver() {
   lease_.session_id = 0;
   attaches_ = 0;
   has_rival_ = has_acquired_ = false;
+  return OpenRequest();
+}
+
+pb::OpenSessionRequest AcquireExchange::OpenRequest() const {
   pb::OpenSessionRequest request;
+  request.set_follows_unanswered(has_acquired_);
   request.set_nonce(lease_.nonce);
   request.set_ttl_ms(request_.ttl_ms);
   request.set_confirm_within_ms(request_.confirm_within_ms);
@@ -301,7 +324,11 @@ void AcquireExchange::Probe() {
 }
 
 void AcquireExchange::Withdraw() {
-  if (lease_.session_id != 0 && is_sole_) {
+  if (lease_.session_id == 0) {
+    const bool must_find_session = has_acquired_ && retries_withdrawal_ && !has_secret();
+    return must_find_session ? Retry(Opcode::kOpenSession, OpenRequest()) : Finish(*ending_);
+  }
+  if (is_sole_) {
     return has_acquired_ ? Call(Opcode::kReconcile, GiveBackRequestFor(lease_)) : Close();
   }
   if (!has_acquired_ || has_rival_) return Finish(*ending_);

@@ -5,6 +5,9 @@
 //              │        ▼                        └─► hang-up: withdraw
 //           attach ◄── ping ──► a retry has the session: 503
 //
+// From feature level 5 on, the first open carries the acquire. If that is granted or refused at
+// once, the request ends there. If the open gets no reply, the next one outdates it.
+//
 // Requests with the same secret share a session, and all send their acquire with sequence 1. The
 // cluster therefore executes it once, and gives each of them the same result. But every open or
 // attach takes the session away from the other requests, the *rivals*, and increments its epoch.
@@ -13,7 +16,8 @@
 //  - A session that may hold a lock is closed only if all its epochs were this request's own.
 //    Otherwise a withdrawal first cancels the acquire, and stops there if it was granted. The node
 //    refuses both commands if a rival has come meanwhile.
-//  - After a hang-up, the request never opens. It attaches only if a failover interrupts the withdrawal.
+//  - After a hang-up, a request with a secret never opens. It attaches only if a failover
+//    interrupts the withdrawal.
 //  - The leader reports the end of a wait only to the request that sent the acquire last. A request
 //    that has been displaced by a rival gives up, because its caller has presumably retried.
 //  - The queued acquire has the timeout of the request that sent it first. A request with an
@@ -65,6 +69,7 @@ class AcquireExchange final : public Exchange {
 
   // Forgets the session, and returns the request that opens or finds it.
   [[nodiscard]] pb::OpenSessionRequest StartOver();
+  [[nodiscard]] pb::OpenSessionRequest OpenRequest() const;
   // Counts an attach, and returns its request.
   [[nodiscard]] pb::AttachSessionRequest NextAttach();
   void Acquire();
@@ -91,7 +96,7 @@ class AcquireExchange final : public Exchange {
   uint64_t attaches_ = 0;      // sent since `epoch_` was confirmed
   bool is_sole_ = false;       // no other request has ever had the session
   bool has_rival_ = false;     // another one has had it since this one last made progress
-  bool has_acquired_ = false;  // the acquire has been sent for this session
+  bool has_acquired_ = false;  // the acquire has been sent for this session, or with its open
   bool has_met_failover_ = false;
   bool retries_withdrawal_ = false;
   std::optional<http::Response> ending_;  // the response, once only clean-up remains

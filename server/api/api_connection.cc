@@ -290,6 +290,7 @@ ApiConnection::Outcome ApiConnection::Execute(const http::Request* request) {
 ApiConnection::Outcome ApiConnection::RunExchange(const http::Request* request,
                                                   Exchange* exchange) {
   OpenLink(request->authorization);
+  link_state_.cluster = links_.cluster();
   frames_.clear();
   exchange->Start(TimerNow());
   for (;;) {

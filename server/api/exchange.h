@@ -41,6 +41,8 @@ struct ClusterInfo {
   ClusterId id{};  // zero until the node has applied the cluster's first command
   // False while the feature level admits nodes of version 0.3.0, which refuse such an event id.
   bool is_in_event_ids = false;
+  // As in ServerHello. If it is not zero, the cluster also supports a close by nonce.
+  uint64_t open_index = 0;
 };
 
 // What the successive exchanges on one link share.

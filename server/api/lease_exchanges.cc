@@ -25,10 +25,20 @@ void RenewExchange::OnReply(Opcode /*opcode*/, absl::string_view payload) {
 }
 
 void ReleaseExchange::Begin() {
-  Call(Opcode::kAttachSession, AttachRequestFor(handle_));
+  closes_by_nonce_ = link().cluster.open_index != 0;
+  if (!closes_by_nonce_) return Call(Opcode::kAttachSession, AttachRequestFor(handle_));
+  pb::CloseSessionRequest request = CloseRequestFor(handle_);
+  request.set_nonce(handle_.nonce);
+  request.set_is_unused(is_unused_);
+  Call(Opcode::kCloseSession, request);
 }
 
 void ReleaseExchange::OnReply(Opcode opcode, absl::string_view payload) {
+  if (closes_by_nonce_) {
+    pb::CloseSessionReply reply;
+    if (Parse(payload, &reply)) OnClosedByNonce(reply.stamp(), reply.was_lost());
+    return;
+  }
   if (opcode == Opcode::kCloseSession) return FinishClosed();
   if (opcode == Opcode::kReconcile) return Call(Opcode::kCloseSession, CloseRequestFor(handle_));
   pb::AttachSessionReply reply;
@@ -40,6 +50,13 @@ void ReleaseExchange::OnReply(Opcode opcode, absl::string_view payload) {
 }
 
 void ReleaseExchange::OnError(Opcode opcode, const pb::Error& error) {
+  if (closes_by_nonce_) {
+    if (may_have_closed_ && error.cause() == pb::ERROR_CAUSE_ALREADY_CLOSED) {
+      return OnClosedByNonce(error.stamp(), /*was_lost=*/false);
+    }
+    may_have_closed_ = true;
+    return Exchange::OnError(opcode, error);
+  }
   const pb::ErrorCode code = error.code();
   if (code == pb::ERROR_CODE_SESSION_ENDED && may_have_closed_) return FinishClosed();
   // STALE_EPOCH: a concurrent renewal has attached the session.
@@ -48,6 +65,12 @@ void ReleaseExchange::OnError(Opcode opcode, const pb::Error& error) {
   if (!must_attach) return Finish(ResponseTo(error));
   if (opcode == Opcode::kCloseSession && IsTemporary(error)) may_have_closed_ = true;
   Retry(Opcode::kAttachSession, AttachRequestFor(handle_));
+}
+
+void ReleaseExchange::OnClosedByNonce(const pb::Stamp& stamp, bool was_lost) {
+  if (was_lost) state_ = LeaseState::kRevoked;
+  if (LeaseValidMs(handle_, stamp) == 0) state_ = LeaseState::kEnded;
+  FinishClosed();
 }
 
 void ReleaseExchange::FinishClosed() {

@@ -1,4 +1,4 @@
-// Renewing and releasing a lease. Both attach its session, which never creates one.
+// Renewing and releasing a lease. Neither ever creates a session.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_API_LEASE_EXCHANGES_H_
@@ -27,7 +27,8 @@ class RenewExchange final : public Exchange {
 };
 
 // Closes the session, which frees its locks in the same step. A session that outlived its hold
-// would still give the old grant to a retry of the acquire.
+// would still give the old grant to a retry of the acquire. Below feature level 5, the close needs
+// an attach first.
 class ReleaseExchange final : public Exchange {
  public:
   ReleaseExchange(LinkState* link, HandleRequest request)
@@ -37,10 +38,12 @@ class ReleaseExchange final : public Exchange {
   void Begin() override;
   void OnReply(Opcode opcode, absl::string_view payload) override;
   void OnError(Opcode opcode, const pb::Error& error) override;
+  void OnClosedByNonce(const pb::Stamp& stamp, bool was_lost);
   void FinishClosed();
 
   const LeaseHandle handle_;
   const bool is_unused_;
+  bool closes_by_nonce_ = false;
   bool may_have_closed_ = false;  // the outcome of a close is unknown
   // As of the first attach. The work ended before it, so later events do not change the result.
   std::optional<LeaseState> state_;

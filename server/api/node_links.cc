@@ -110,15 +110,15 @@ bool NodeLinks::ReserveRelay(Id link, const FrameHeader& request) {
   // An open may start a wait, so it cannot keep a reserved relay that an earlier request got.
   const size_t others = relayed_.size() - relayed_.count(link);
   const bool keeps_relay = relayed_.contains(link) && opcode != Opcode::kOpenSession;
-  const size_t room = opcode == Opcode::kAttachSession ? limit : limit - (limit + 7) / 8;
+  const bool is_of_holder = opcode == Opcode::kAttachSession || opcode == Opcode::kCloseSession;
+  const size_t room = is_of_holder ? limit : limit - (limit + 7) / 8;
   if (keeps_relay || others < room) {
     relayed_.insert(link);
     return true;
   }
   pb::Error error;
   // A reserved relay becomes free soon, so a holder gets an error that its exchange retries.
-  error.set_code(opcode == Opcode::kAttachSession ? pb::ERROR_CODE_UNAVAILABLE
-                                                  : pb::ERROR_CODE_RESOURCE_EXHAUSTED);
+  error.set_code(is_of_holder ? pb::ERROR_CODE_UNAVAILABLE : pb::ERROR_CODE_RESOURCE_EXHAUSTED);
   error.set_message(absl::StrCat("this follower relays at most ", room,
                                  " such requests at once; try another node, or raise "
                                  "--client-connections-max on all nodes"));

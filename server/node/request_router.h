@@ -112,6 +112,8 @@ class RequestRouter {
     if (!Begin(request)) return;
     if constexpr (std::is_same_v<Request, pb::AcquireRequest>) {
       if (RefuseIfOversized(request, wire)) return;
+    } else if constexpr (std::is_same_v<Request, pb::OpenSessionRequest>) {
+      if (RefuseIfOversized(request, wire.acquire())) return;
     }
     if (HasUnknownFields(wire)) {
       context_.budget.Spend(kSlowByteInstructions * frame.payload.size());
@@ -176,6 +178,8 @@ class RequestRouter {
     if constexpr (std::is_same_v<Request, pb::AcquireRequest>) {
       return kClaimInstructions *
              static_cast<uint64_t>(wire.also_size() + wire.waited_for_by_size());
+    } else if constexpr (std::is_same_v<Request, pb::OpenSessionRequest>) {
+      return ExtraInstructionsOf(frame, wire.acquire());
     }
     if (frame.header.opcode < Opcode::kTransferLeadership) return 0;
     return kOperatorRequestInstructions + kSlowByteInstructions * frame.payload.size();
@@ -214,6 +218,8 @@ class RequestRouter {
     };
     if constexpr (std::is_same_v<Request, pb::AcquireRequest>) {
       return any_has(wire.also()) || any_has(wire.waited_for_by());
+    } else if constexpr (std::is_same_v<Request, pb::OpenSessionRequest>) {
+      return HasUnknownFields(wire.acquire());
     } else if constexpr (std::is_same_v<Request, pb::ChangeSettingsRequest>) {
       return any_has(wire.settings());
     } else if constexpr (std::is_same_v<Request, pb::SetPolicyRequest>) {

@@ -26,6 +26,7 @@ enum class CommandKind : uint8_t {
   kDisconnect = 5,
   kTakeOverSession = 6,
   kAbandonSession = 7,
+  kOpenAndAcquire = 8,
   kAcquire = 16,
   kRelease = 17,
   kCancel = 18,
@@ -86,26 +87,68 @@ void ReleaseTail(IO& io, T& release) {
   }
 }
 
-// The principal is there if either field is set, so older commands keep their bytes.
-template <typename IO, typename T>
-void OpenSessionTail(IO& io, T& open) {
-  using Extras = std::pair<std::string, Sparse<int64_t>>;
-  Sparse<Extras> extras(Extras(*open.principal, open.confirm_within_ms));
-  io.Tail(extras, [&io](auto& fields) {
-    io.Bytes(fields.first);
-    io.Tail(fields.second, [&io](auto& ms) { io.Number(ms); });
-  });
-  if constexpr (!std::is_const_v<T>) {
-    open.principal = extras->first;
-    open.confirm_within_ms = *extras->second;
-  }
-}
-
 template <typename IO, typename T>
 void FlagTail(IO& io, T& flag) {
   Sparse<bool> tail(flag);
   io.Tail(tail, [&io](auto& value) { io.Flag(value); });
   if constexpr (!std::is_const_v<T>) flag = *tail;
+}
+
+template <typename IO, typename T>
+void OpenFields(IO& io, T& open) {
+  io.Bytes(open.nonce);
+  io.Number(open.ttl_ms);
+  io.Number(open.grace_ms);
+  io.Bytes(open.owner_id);
+}
+
+// A field is there if it or a later one is set, so older commands keep their bytes.
+template <typename IO, typename T>
+void OpenSessionTail(IO& io, T& open) {
+  using Later = std::pair<int64_t, bool>;
+  using Extras = std::pair<std::string, Sparse<Later>>;
+  Sparse<Extras> extras(
+      Extras(*open.principal, Later(open.confirm_within_ms, open.follows_unanswered)));
+  io.Tail(extras, [&io](auto& fields) {
+    io.Bytes(fields.first);
+    io.Tail(fields.second, [&io](auto& later) {
+      io.Number(later.first);
+      FlagTail(io, later.second);
+    });
+  });
+  if constexpr (!std::is_const_v<T>) {
+    open.principal = extras->first;
+    open.confirm_within_ms = extras->second->first;
+    open.follows_unanswered = extras->second->second;
+  }
+}
+
+// The open has all its fields here, because only the end of a payload can be a tail.
+template <typename IO, typename T>
+void OpenAndAcquireFields(IO& io, T& c) {
+  OpenFields(io, c.open);
+  std::string principal = *c.open.principal;
+  io.Bytes(principal);
+  if constexpr (!std::is_const_v<T>) c.open.principal = std::move(principal);
+  io.Number(c.open.confirm_within_ms);
+  io.Flag(c.open.follows_unanswered);
+  io.Number(c.open_index);
+  io.Bytes(c.acquire.name);
+  HoldSpecFields(io, c.acquire.spec, c.acquire.wait_ms);
+}
+
+template <typename IO, typename T>
+void CloseSessionTail(IO& io, T& close) {
+  using Extras = std::pair<std::string, bool>;
+  Sparse<Extras> extras(Extras(close.nonce, close.is_unused));
+  io.Tail(extras, [&io](auto& fields) {
+    io.Bytes(fields.first);
+    io.Flag(fields.second);
+  });
+  if constexpr (!std::is_const_v<T>) {
+    close.nonce = extras->first;
+    close.is_unused = extras->second;
+  }
 }
 
 // Calls `fields(io, command)` for the struct; selected by the command's type.
@@ -114,11 +157,10 @@ struct CommandFields {
   static void Of(IO& io, T& c) {
     using C = std::remove_const_t<T>;
     if constexpr (std::is_same_v<C, OpenSession>) {
-      io.Bytes(c.nonce);
-      io.Number(c.ttl_ms);
-      io.Number(c.grace_ms);
-      io.Bytes(c.owner_id);
+      OpenFields(io, c);
       OpenSessionTail(io, c);
+    } else if constexpr (std::is_same_v<C, OpenAndAcquire>) {
+      OpenAndAcquireFields(io, c);
     } else if constexpr (std::is_same_v<C, AttachSession>) {
       io.Number(c.session);
       io.Bytes(c.nonce);
@@ -140,6 +182,7 @@ struct CommandFields {
     } else if constexpr (std::is_same_v<C, CloseSession> || std::is_same_v<C, Disconnect>) {
       io.Number(c.session);
       io.Number(c.epoch);
+      if constexpr (std::is_same_v<C, CloseSession>) CloseSessionTail(io, c);
     } else if constexpr (std::is_same_v<C, Acquire>) {
       MutationFields(io, c.mutation);
       io.Bytes(c.name);
@@ -210,6 +253,9 @@ struct CommandFields {
 
 CommandKind KindOf(const OpenSession&) {
   return CommandKind::kOpenSession;
+}
+CommandKind KindOf(const OpenAndAcquire&) {
+  return CommandKind::kOpenAndAcquire;
 }
 CommandKind KindOf(const AttachSession&) {
   return CommandKind::kAttachSession;
@@ -300,6 +346,8 @@ const Command* DecodePayload(CommandKind kind, absl::string_view payload, Comman
   switch (kind) {
     case CommandKind::kOpenSession:
       return DecodeAs<OpenSession>(payload, room);
+    case CommandKind::kOpenAndAcquire:
+      return DecodeAs<OpenAndAcquire>(payload, room);
     case CommandKind::kAttachSession:
       return DecodeAs<AttachSession>(payload, room);
     case CommandKind::kTakeOverSession:

@@ -53,6 +53,8 @@ enum class DigestTag : uint64_t {
   kPolicyChunk,
   kCommittedPolicy,
   kStagedPolicy,
+  // Since feature level 5.
+  kUnansweredOpens,  // only if there was one
 };
 
 class Hasher {

@@ -124,6 +124,30 @@ CommandResult LockDatabase::Dispatch(const C& command) {
   }
 }
 
+// A session that exists may have sent any requests already, so its acquire is left to its client.
+CommandResult LockDatabase::Dispatch(const OpenAndAcquire& command) {
+  if (command.open_index != 0 && command.open_index != open_index()) {
+    CommandResult outdated;
+    outdated.value.emplace<SessionResult>();
+    return outdated;
+  }
+  CommandResult opened = session_lifecycle_.Apply(command.open);
+  auto* const session = std::get_if<SessionResult>(&opened.value);
+  if (session == nullptr || session->found) return opened;
+
+  Acquire acquire = command.acquire;
+  acquire.mutation = {session->session, session->epoch, kFirstSequence, Sequence(0), {}};
+  CommandResult result = lock_commands_.Apply(acquire);
+  const AcquireResult reply = std::get<AcquireResult>(result.value);
+  if (reply.kind != AcquireOutcomeKind::kGranted && reply.kind != AcquireOutcomeKind::kQueued) {
+    session_lifecycle_.Discard(session->session);
+    *session = {};
+  }
+  session->outcomes.emplace_back(kFirstSequence, reply);
+  result.value = std::move(*session);
+  return result;
+}
+
 // A Refound is a Bootstrap that also moves the counter forward.
 CommandResult LockDatabase::Dispatch(const Refound& command) {
   if (command.numbers_from <= tables_.last_number ||
@@ -332,6 +356,12 @@ bool LockDatabase::SessionHasEnded(SessionId session) const {
   return slot != kNoRecord && !tables_.sessions[slot].IsLiveAt(tables_.time);
 }
 
+bool LockDatabase::HasSessionWith(absl::string_view nonce) const {
+  if (nonce.size() != kNonceBytes) return false;
+  const SessionSlot slot = tables_.sessions.FindByNonce(nonce);
+  return slot != kNoRecord && tables_.IsLive(slot);
+}
+
 absl::string_view LockDatabase::PrincipalOf(SessionId session) const {
   const SessionSlot slot = tables_.sessions.Find(session);
   if (slot == kNoRecord) return {};
@@ -463,8 +493,9 @@ bool LockDatabase::HasBacklog() const {
 
 void LockDatabase::BeginSnapshot() {
   LOCKD_CHECK(snapshot_ == nullptr && !is_applying(), "a snapshot begins at a wrong moment");
-  const ClusterRecord cluster{tables_.time,    tables_.wall_time, last_number(), cluster_id(),
-                              feature_level(), settings(),        last_node_id()};
+  const ClusterRecord cluster{tables_.time,   tables_.wall_time,       last_number(),
+                              cluster_id(),   feature_level(),         settings(),
+                              last_node_id(), tables_.unanswered_opens};
   snapshot_ = std::make_unique<SnapshotWriter>(
       cluster, tables_.cluster, digest(), &tables_.sessions, &tables_.hold_ends, &tables_.locks);
   tables_.set_snapshot(snapshot_.get());

@@ -108,6 +108,12 @@ class LockDatabase {
   [[nodiscard]] bool SessionIsLive(SessionId session) const;
   // Over, and kept for a while: what became of its requests can still be found out.
   [[nodiscard]] bool SessionHasEnded(SessionId session) const;
+  // Returns true if an open with this nonce would find a session.
+  [[nodiscard]] bool HasSessionWith(absl::string_view nonce) const;
+  // Returns what an OpenAndAcquire has to carry, or 0 below feature level 5.
+  [[nodiscard]] uint64_t open_index() const {
+    return feature_level() >= 5 ? 1 + tables_.unanswered_opens : 0;
+  }
   // Who has opened it; empty: anonymous, or no session.
   [[nodiscard]] absl::string_view PrincipalOf(SessionId session) const;
   // For these, an empty `principal` is the anonymous one. UsageOf and QuotaOf are one look-up each.
@@ -223,6 +229,7 @@ class LockDatabase {
   // Passes a valid command to the part that applies it.
   template <typename C>
   CommandResult Dispatch(const C& command);
+  CommandResult Dispatch(const OpenAndAcquire& command);
   CommandResult Dispatch(const Refound& command);
   CommandResult Dispatch(const RaiseTokenFloor& command);
   CommandResult Dispatch(const StagePolicy& command);

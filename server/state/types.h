@@ -163,6 +163,8 @@ struct OpenSession {
   Sparse<std::string> principal{};  // who opens it; empty: anonymous, or below feature level 2
   // If not 0, it takes the place of `ttl_ms` until the session is confirmed. Needs feature level 4.
   int64_t confirm_within_ms = 0;
+  // Outdates the open index, so that a late OpenAndAcquire takes no lock. Needs feature level 5.
+  bool follows_unanswered = false;
 };
 // Confirms by default, because a client that knows nothing of confirmations counts on the full TTL.
 struct AttachSession {
@@ -188,6 +190,9 @@ struct TakeOverSession {
 struct CloseSession {
   SessionId session;
   ConnectionEpoch epoch;
+  // These need feature level 5.
+  std::string nonce{};     // if not empty, it takes the place of `epoch`
+  bool is_unused = false;  // as in Release, for all holds
 };
 // The connection of `epoch` was closed. Applies only if that epoch is still current and the session
 // has a grace.
@@ -217,6 +222,14 @@ struct Acquire {
   std::string name;
   HoldSpec spec;
   int64_t wait_ms = 0;  // 0: try; kWaitForever; else milliseconds of cluster time
+};
+// Opens a session and, if it is new, executes its first request. Needs feature level 5.
+inline constexpr Sequence kFirstSequence{1};
+struct OpenAndAcquire {
+  OpenSession open;
+  // If this is neither 0 nor LockDatabase::open_index(), the command does nothing.
+  uint64_t open_index = 0;
+  Acquire acquire;  // its mutation is ignored
 };
 // By its name and token; or, if `acquire` is not zero, by the id of the acquire that was granted.
 struct Release {
@@ -337,7 +350,7 @@ using Command =
     std::variant<OpenSession, AttachSession, KeepAlives, CloseSession, Disconnect, Acquire, Release,
                  Cancel, Reconcile, Bootstrap, RegisterMember, SetSettings, SetFeatureLevel,
                  ChangeMembers, Refound, SetValue, TakeOverSession, Unlock, EndSession, SetPolicy,
-                 StagePolicy, CommitPolicy, RaiseTokenFloor, AbandonSession>;
+                 StagePolicy, CommitPolicy, RaiseTokenFloor, AbandonSession, OpenAndAcquire>;
 
 // ---- Results
 
@@ -437,13 +450,19 @@ struct ReconcileResult {
   uint64_t released = 0;
   friend bool operator==(const ReconcileResult&, const ReconcileResult&) = default;
 };
-struct SessionResult {  // OpenSession, AttachSession
-  SessionId session;
+struct SessionResult {  // OpenSession, OpenAndAcquire, AttachSession
+  SessionId session;    // zero if an OpenAndAcquire was outdated, or its acquire was refused
   ConnectionEpoch epoch;
   bool found = false;
   // AttachSession: final outcomes that were not acknowledged singly, ascending by acquire id.
+  // OpenAndAcquire: the reply to the acquire, if it was executed.
   std::vector<std::pair<Sequence, AcquireResult>> outcomes;
   friend bool operator==(const SessionResult&, const SessionResult&) = default;
+};
+enum class CloseOutcome : uint8_t { kClosed = 1, kLost, kAlreadyClosed };
+struct CloseResult {  // only of a close by nonce
+  CloseOutcome outcome = CloseOutcome::kClosed;
+  friend bool operator==(const CloseResult&, const CloseResult&) = default;
 };
 struct KeepAliveResults {
   std::vector<Refusal> sessions;  // one for each of the command, in order; kNone: renewed
@@ -468,7 +487,7 @@ struct CommandResult {
   LimitKind limit_kind = LimitKind::kNone;
   const char* limit = "";
   std::variant<Done, SessionResult, KeepAliveResults, AcquireResult, ReleaseResult, CancelResult,
-               ReconcileResult, SetValueResult, UnlockResult, EndSessionResult>
+               ReconcileResult, SetValueResult, UnlockResult, EndSessionResult, CloseResult>
       value;
   // Why an acquire is a kDeadlock; of a kQueued one a warning. A repeat does not have it.
   std::vector<CycleStep> cycle{};
@@ -497,6 +516,7 @@ enum class SessionEndReason : uint8_t {
   kDisconnected,
   kRefounded,  // its cluster was lost (refounding.h); no event tells of it
   kRevoked,    // by an operator
+  kGivenBack,  // closed with `is_unused`
 };
 struct SessionEnded {
   SessionId session;

@@ -132,6 +132,7 @@ void Check(Checker& check, const KeepAlives& c, const Settings&) {
 }
 void Check(Checker& check, const CloseSession& c, const Settings&) {
   check.Id("session_id", c.session.value());
+  if (!c.nonce.empty()) check.Size("nonce", c.nonce.size(), kNonceBytes, kNonceBytes);
 }
 void Check(Checker& check, const Disconnect& c, const Settings&) {
   check.Id("session_id", c.session.value());
@@ -145,8 +146,7 @@ void CheckMode(Checker& check, LockMode mode, uint64_t permits, uint64_t of) {
     check.True(permits == 0 && of == 0, "permits are requested in a mode that has no permits");
   }
 }
-void Check(Checker& check, const Acquire& c, const Settings&) {
-  CheckMutation(check, c.mutation);
+void CheckRequest(Checker& check, const Acquire& c) {
   CheckName(check, c.name);
   const HoldExtras& more = *c.spec.more;
   CheckMode(check, c.spec.mode, more.permits, more.of);
@@ -187,6 +187,14 @@ void Check(Checker& check, const Acquire& c, const Settings&) {
   conversion.is_inherited = more.is_inherited;
   check.True(c.spec.max_hold_ms == 0 && more == conversion,
              "a conversion may only change the mode");
+}
+void Check(Checker& check, const Acquire& c, const Settings&) {
+  CheckMutation(check, c.mutation);
+  CheckRequest(check, c);
+}
+void Check(Checker& check, const OpenAndAcquire& c, const Settings& s) {
+  Check(check, c.open, s);
+  CheckRequest(check, c.acquire);
 }
 void Check(Checker& check, const Release& c, const Settings&) {
   CheckMutation(check, c.mutation);
@@ -298,8 +306,15 @@ constexpr uint32_t NeededLevel(const C& /*command*/) {
   return 1;
 }
 uint32_t NeededLevel(const OpenSession& c) {
+  if (c.follows_unanswered) return 5;
   if (c.confirm_within_ms != 0) return 4;
   return c.principal ? 2 : 1;
+}
+uint32_t NeededLevel(const OpenAndAcquire& /*command*/) {
+  return 5;
+}
+uint32_t NeededLevel(const CloseSession& c) {
+  return c.nonce.empty() && !c.is_unused ? 1 : 5;
 }
 uint32_t NeededLevel(const AttachSession& c) {
   return c.skips_confirmation ? 4 : 1;

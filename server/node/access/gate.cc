@@ -104,6 +104,15 @@ std::optional<Need> Gate::Examine(RequestRef* request, pb::AcquireRequest* wire)
   return unmet;
 }
 
+std::optional<Need> Gate::Examine(RequestRef* request, pb::OpenSessionRequest* wire) const {
+  if (!wire->has_acquire()) return std::nullopt;
+  const std::optional<Need> unmet = Examine(request, wire->mutable_acquire());
+  if (!unmet || !context_.database->HasSessionWith(wire->nonce())) return unmet;
+  // The session may end before this open is applied, and the acquire would then be executed.
+  wire->clear_acquire();
+  return std::nullopt;
+}
+
 bool Gate::Record(const FrameView& frame, RequestRef* request,
                   const google::protobuf::Message& wire, absl::string_view trace_id,
                   const std::optional<Need>& unmet) {

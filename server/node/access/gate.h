@@ -38,6 +38,9 @@ class Gate {
     if constexpr (std::is_same_v<Request, pb::AcquireRequest>) {
       if (!wire->trace_id().empty()) trace_id = wire->trace_id();
       if (context_.database->has_policy() && !unmet) unmet = Examine(request, wire);
+    } else if constexpr (std::is_same_v<Request, pb::OpenSessionRequest>) {
+      if (context_.database->has_policy() && !unmet) unmet = Examine(request, wire);
+      if (!wire->acquire().trace_id().empty()) trace_id = wire->acquire().trace_id();
     }
     if (!unmet && trace_id.empty() && !Journal::IsAudited(request->opcode)) return true;
     return Record(frame, request, *wire, trace_id, unmet);
@@ -52,6 +55,10 @@ class Gate {
   // holds of other principals from `waited_for_by`, and sets `hides_queue` if the caller may not
   // read one of the names.
   [[nodiscard]] std::optional<Need> Examine(RequestRef* request, pb::AcquireRequest* wire) const;
+  // The same for the acquire of an open. If that is denied and the session exists, removes it from
+  // the open instead. The client then sends it separately, which may be a retry.
+  [[nodiscard]] std::optional<Need> Examine(RequestRef* request,
+                                            pb::OpenSessionRequest* wire) const;
   // The slow path of Admits(), for requests that are denied, traced or audited.
   [[nodiscard]] bool Record(const FrameView& frame, RequestRef* request,
                             const google::protobuf::Message& wire, absl::string_view trace_id,

@@ -20,9 +20,10 @@ using google::protobuf::Message;
 
 // `token` is the fencing token.
 constexpr absl::string_view kShownFields[] = {
-    "action",  "by",     "feature_level", "grant",      "index",      "is_now",   "leader_id",
-    "lock_id", "mode",   "mutation",      "name",       "node_id",    "owner_id", "peer_address",
-    "prefix",  "reason", "result",        "session_id", "to_node_id", "token",    "token_floor"};
+    "acquire",    "action",     "by",           "feature_level", "grant",    "index",
+    "is_now",     "leader_id",  "lock_id",      "mode",          "mutation", "name",
+    "node_id",    "owner_id",   "peer_address", "prefix",        "reason",   "result",
+    "session_id", "to_node_id", "token",        "token_floor"};
 
 // Converts UNLOCK_RESULT_NOT_HELD to "not_held". The prefix is taken from the enum's first value.
 std::string TextOfEnum(const google::protobuf::EnumDescriptor& type, int number) {

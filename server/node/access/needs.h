@@ -33,6 +33,7 @@ struct Need {
   SessionId session{};
 };
 
+// An open with an acquire also needs kLock for each of its names.
 inline Need NeedOf(const pb::OpenSessionRequest&) {
   return {Need::Of::kSomeNames, Verb::kLock};
 }
@@ -40,6 +41,11 @@ inline Need NeedOf(const pb::AttachSessionRequest& wire) {
   return {.of = Need::Of::kSession, .session = SessionId{wire.session_id()}};
 }
 inline Need NeedOf(const pb::AbandonSessionRequest& wire) {
+  return {.of = Need::Of::kSession, .session = SessionId{wire.session_id()}};
+}
+// Without a nonce, the session must be attached to the same connection.
+inline Need NeedOf(const pb::CloseSessionRequest& wire) {
+  if (wire.nonce().empty()) return {};
   return {.of = Need::Of::kSession, .session = SessionId{wire.session_id()}};
 }
 inline Need NeedOf(const pb::Mutation& wire) {
@@ -66,9 +72,6 @@ inline Need NeedOf(const pb::KeepAliveRequest&) {
   return {};
 }
 inline Need NeedOf(const pb::PingRequest&) {
-  return {};
-}
-inline Need NeedOf(const pb::CloseSessionRequest&) {
   return {};
 }
 

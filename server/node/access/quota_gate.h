@@ -53,6 +53,11 @@ class QuotaGate {
   [[nodiscard]] bool Admits(const FrameView& frame, const RequestRef& request,
                             const Request& wire) {
     if (!context_.database->has_policy() || !IsNewWork(request.opcode)) return true;
+    if constexpr (requires { wire.follows_unanswered(); }) {
+      // The client of a session whose first open has taken effect may hold a lock.
+      const bool is_retry = wire.follows_unanswered() && !wire.has_acquire();
+      if (is_retry && context_.database->HasSessionWith(wire.nonce())) return true;
+    }
     if constexpr (requires { wire.mutation(); }) {
       return AdmitsNewWork(frame, request, &wire.mutation());
     } else {

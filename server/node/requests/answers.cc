@@ -181,23 +181,47 @@ void Answers::AnswerKeepAlives(const KeepAliveRefs& waiters, const state::Comman
   }
 }
 
-void Answers::AnswerSession(const RequestRef& request, const state::SessionResult& result) {
-  links_.Bind(request.connection, {result.session, result.epoch});
+void Answers::AnswerOpen(const RequestRef& request, const state::SessionResult& result,
+                         const std::vector<state::CycleStep>& cycle) {
+  if (!result.session.is_zero()) links_.Bind(request.connection, {result.session, result.epoch});
   // The answer to an open has no marks: what finds a session with holds again has to attach.
-  const bool is_open = request.opcode == Opcode::kOpenSession;
-  if (is_open ? !context_.database->RevokedAcquires(result.session).empty()
-              : IsOverFor(request.connection, result.session)) {
-    Refuse(request, state::Refusal::kSessionEnded);
-    return;
+  if (result.found && !context_.database->RevokedAcquires(result.session).empty()) {
+    return Refuse(request, state::Refusal::kSessionEnded);
   }
-  if (is_open) {
-    pb::OpenSessionReply reply;
-    FillStamp(context_, reply.mutable_stamp());
-    reply.set_session_id(result.session.value());
-    reply.set_epoch(result.epoch.value());
-    reply.set_found(result.found);
-    links_.Reply(request, reply);
-    return;
+  pb::OpenSessionReply reply;
+  FillStamp(context_, reply.mutable_stamp());
+  reply.set_session_id(result.session.value());
+  reply.set_epoch(result.epoch.value());
+  reply.set_found(result.found);
+  if (!result.outcomes.empty()) {
+    const state::AcquireResult& acquired = result.outcomes.front().second;
+    context_.latencies.Record(Latency::kAcquire, context_.now - request.since);
+    *reply.mutable_acquire()->mutable_stamp() = reply.stamp();
+    FillReply(request, acquired, cycle, reply.mutable_acquire());
+    if (acquired.kind == state::AcquireOutcomeKind::kLimit) {
+      if (links_.EndIfGone(request)) return;
+      reply.mutable_acquire()->set_limit_message(
+          ReportLimit(acquired.limit, links_.CallerOf(request.connection).principal()));
+    }
+  }
+  links_.Reply(request, reply);
+}
+
+void Answers::AnswerClose(const RequestRef& request, state::CloseOutcome outcome) {
+  if (outcome == state::CloseOutcome::kAlreadyClosed) {
+    return links_.ReplyError(request, pb::ERROR_CODE_SESSION_ENDED, "the session is already closed",
+                             0, {}, pb::ERROR_CAUSE_ALREADY_CLOSED);
+  }
+  pb::CloseSessionReply reply;
+  FillStamp(context_, reply.mutable_stamp());
+  reply.set_was_lost(outcome == state::CloseOutcome::kLost);
+  links_.Reply(request, reply);
+}
+
+void Answers::AnswerAttach(const RequestRef& request, const state::SessionResult& result) {
+  links_.Bind(request.connection, {result.session, result.epoch});
+  if (IsOverFor(request.connection, result.session)) {
+    return Refuse(request, state::Refusal::kSessionEnded);
   }
   pb::AttachSessionReply reply;
   FillStamp(context_, reply.mutable_stamp());
@@ -248,7 +272,8 @@ void Answers::Answer(const RequestRef& request, const state::CommandResult& resu
     return;
   }
   if (const auto* session = std::get_if<state::SessionResult>(&result.value)) {
-    AnswerSession(request, *session);
+    if (request.opcode == Opcode::kOpenSession) return AnswerOpen(request, *session, result.cycle);
+    AnswerAttach(request, *session);
   } else if (const auto* acquire = std::get_if<state::AcquireResult>(&result.value)) {
     context_.latencies.Record(Latency::kAcquire, context_.now - request.since);
     AnswerAcquire(request, *acquire, result.cycle);
@@ -290,6 +315,8 @@ void Answers::Answer(const RequestRef& request, const state::CommandResult& resu
     reply.set_result(WireOf(end->kind));
     reply.set_free_in_ms(MsUntil(end->free_at));
     links_.Reply(request, reply);
+  } else if (const auto* close = std::get_if<state::CloseResult>(&result.value)) {
+    AnswerClose(request, close->outcome);
   } else if (request.opcode == Opcode::kSetPolicy) {
     pb::SetPolicyReply reply;
     FillStamp(context_, reply.mutable_stamp());
@@ -315,9 +342,7 @@ void Answers::Answer(const RequestRef& request, const state::CommandResult& resu
   } else {
     LOCKD_CHECK(request.opcode == Opcode::kCloseSession, "no result for a ",
                 OpcodeName(request.opcode));
-    pb::CloseSessionReply reply;
-    FillStamp(context_, reply.mutable_stamp());
-    links_.Reply(request, reply);
+    AnswerClose(request, state::CloseOutcome::kClosed);
   }
 }
 
@@ -331,17 +356,23 @@ void Answers::AnswerAcquire(const RequestRef& request, const state::AcquireResul
   }
   pb::AcquireReply& reply = acquire_reply_;
   FillStamp(context_, reply.mutable_stamp());
-  FillAcquireReply(result, &reply);
-  if (request.hides_queue) reply.clear_queue_position();
-  ShowCycle(request.connection, cycle, reply.mutable_cycle());
+  FillReply(request, result, cycle, &reply);
   const bool is_limit = result.kind == state::AcquireOutcomeKind::kLimit;
-  reply.set_retry_after_ms(is_limit ? context_.options.retry_after_ms : 0);
   if (is_limit) {
     reply.set_limit_message(
         ReportLimit(result.limit, context_.database->PrincipalOf(request.session)));
   }
   links_.Reply(request, reply);
   if (is_limit) reply.clear_limit_message();
+}
+
+void Answers::FillReply(const RequestRef& request, const state::AcquireResult& result,
+                        const std::vector<state::CycleStep>& cycle, pb::AcquireReply* reply) const {
+  FillAcquireReply(result, reply);
+  if (request.hides_queue) reply->clear_queue_position();
+  ShowCycle(request.connection, cycle, reply->mutable_cycle());
+  const bool is_limit = result.kind == state::AcquireOutcomeKind::kLimit;
+  reply->set_retry_after_ms(is_limit ? context_.options.retry_after_ms : 0);
 }
 
 void Answers::ShowCycle(ConnectionId client, const std::vector<state::CycleStep>& cycle,

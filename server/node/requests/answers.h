@@ -63,10 +63,16 @@ class Answers {
   // The same, but also counts and audits the refusal if `limit` is a quota.
   [[nodiscard]] std::string ReportLimit(state::LimitKind limit, absl::string_view principal);
   void Answer(const RequestRef& request, const state::CommandResult& result);
-  void AnswerSession(const RequestRef& request, const state::SessionResult& result);
+  void AnswerOpen(const RequestRef& request, const state::SessionResult& result,
+                  const std::vector<state::CycleStep>& cycle);
+  void AnswerAttach(const RequestRef& request, const state::SessionResult& result);
+  void AnswerClose(const RequestRef& request, state::CloseOutcome outcome);
   void AnswerKeepAlives(const KeepAliveRefs& waiters, const state::CommandResult& result);
   void AnswerAcquire(const RequestRef& request, const state::AcquireResult& result,
                      const std::vector<state::CycleStep>& cycle);
+  // Sets all fields but the stamp and `limit_message`.
+  void FillReply(const RequestRef& request, const state::AcquireResult& result,
+                 const std::vector<state::CycleStep>& cycle, pb::AcquireReply* reply) const;
   // As far as the client may read its locks.
   void ShowCycle(ConnectionId client, const std::vector<state::CycleStep>& cycle,
                  google::protobuf::RepeatedPtrField<pb::CycleStep>* wire) const;

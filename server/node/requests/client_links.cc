@@ -138,6 +138,7 @@ void ClientLinks::SendHello(ConnectionId id, uint32_t request_id, uint32_t versi
   answer.set_frame_bytes_max(kClientFrameBytesMax);
   answer.set_requests_in_flight_max(context_.options.requests_in_flight_max);
   FillLeaderHint(context_, answer.mutable_leader());
+  answer.set_open_index(context_.database->open_index());
   context_.outbox.SendToClient(
       id, {.opcode = Opcode::kHello, .flags = kFlagReply, .group = {}, .request_id = request_id},
       answer);
@@ -341,11 +342,12 @@ void ClientLinks::Reply(const RequestRef& request, const google::protobuf::Messa
 
 void ClientLinks::ReplyError(const RequestRef& request, pb::ErrorCode code,
                              absl::string_view message, uint32_t retry_after_ms,
-                             absl::string_view limit_name) {
+                             absl::string_view limit_name, pb::ErrorCause cause) {
   if (request.journal_line != 0) journal_.OnError(request, code, message);
   if (!End(request)) return;
   pb::Error error;
   error.set_code(code);
+  error.set_cause(cause);
   if (code == pb::ERROR_CODE_PERMISSION_DENIED &&
       CallerOf(request.connection).has_unknown_token()) {
     error.set_cause(pb::ERROR_CAUSE_UNKNOWN_TOKEN);
@@ -436,6 +438,9 @@ void ClientLinks::Bind(ConnectionId id, SessionBinding binding) {
   Connection* const connection = Find(id);
   if (connection == nullptr) {
     LOCKD_REACH(kConnectionClosedWhileOpening);
+    // The open may have taken a lock, of which its client knows nothing.
+    const bool has_acquired = context_.database->HasReply(binding.session, state::kFirstSequence);
+    if (binding.epoch == ConnectionEpoch{1} && has_acquired) orphans_.push_back(binding);
     return;
   }
   connection->superseded.erase(binding.session);

@@ -120,7 +120,8 @@ class ClientLinks {
   // Nothing happens when the connection is gone.
   void Reply(const RequestRef& request, const google::protobuf::Message& reply);
   void ReplyError(const RequestRef& request, pb::ErrorCode code, absl::string_view message,
-                  uint32_t retry_after_ms = 0, absl::string_view limit_name = {});
+                  uint32_t retry_after_ms = 0, absl::string_view limit_name = {},
+                  pb::ErrorCause cause = pb::ERROR_CAUSE_UNSPECIFIED);
   // NOT_LEADER with a hint, or UNAVAILABLE when there is nobody to point at.
   void ReplyNotServing(const RequestRef& request);
   // NOT_LEADER, with a hint if there is one: the command may have taken effect or may yet.

@@ -38,7 +38,17 @@ void CommandRequests::On(const RequestRef& request, const pb::OpenSessionRequest
     command.principal = links_.CallerOf(request.connection).principal();
     bytes += command.principal->size();
   }
-  Submit(request, std::move(command), bytes, Admission::kNewWork);
+  if (!wire.has_acquire()) return Submit(request, std::move(command), bytes, Admission::kNewWork);
+  if (wire.acquire().has_mutation()) {
+    return links_.ReplyError(request, pb::ERROR_CODE_INVALID_ARGUMENT,
+                             "the acquire of an open must not have a mutation");
+  }
+  state::OpenAndAcquire both{
+      .open = std::move(command), .open_index = wire.open_index(), .acquire = {}};
+  ReadCommand(wire.acquire(), ConnectionEpoch{0}, &both.acquire);
+  const size_t clean_up_bytes = WeighAcquire(request.connection, wire.acquire(), &bytes);
+  Submit(request, std::move(both), bytes + kCommandOverheadBytes, Admission::kNewWork,
+         clean_up_bytes);
 }
 
 void CommandRequests::On(const RequestRef& request, const pb::AttachSessionRequest& wire,
@@ -85,7 +95,9 @@ void CommandRequests::On(RequestRef request, const pb::KeepAliveRequest& wire, s
 void CommandRequests::On(const RequestRef& request, const pb::CloseSessionRequest& wire,
                          size_t bytes) {
   const SessionId session{wire.session_id()};
-  const std::optional<ConnectionEpoch> epoch = BoundEpoch(request, session);
+  if (!ServesSessions(request)) return;
+  const std::optional<ConnectionEpoch> epoch =
+      wire.nonce().empty() ? BoundEpoch(request, session) : ConnectionEpoch{0};
   if (!epoch) return;
   Submit(request, CommandOf(wire, *epoch), bytes, Admission::kWindDown, CleanUpBytesOf(session));
 }
@@ -139,15 +151,21 @@ void CommandRequests::On(const RequestRef& request, const pb::ReconcileRequest& 
 void CommandRequests::On(RequestRef request, const pb::AcquireRequest& wire, size_t bytes) {
   request.session = SessionId{wire.mutation().session_id()};
   request.target = Sequence{wire.mutation().sequence()};
-  // Names and value are in `bytes`. Each name is as much work as an acquire of its own.
+  const size_t clean_up_bytes = WeighAcquire(request.connection, wire, &bytes);
+  SubmitMutation<state::Acquire>(request, wire, bytes, Admission::kNewWork, clean_up_bytes);
+}
+
+// Names and value are in `bytes`. Each name is as much work as an acquire of its own.
+size_t CommandRequests::WeighAcquire(ConnectionId connection, const pb::AcquireRequest& wire,
+                                     size_t* bytes) {
   const auto further_names = static_cast<size_t>(wire.also_size());
-  if (further_names > 0 || bytes >= kLargeAcquireBytes) [[unlikely]] {
+  if (further_names > 0 || *bytes >= kLargeAcquireBytes) [[unlikely]] {
     has_seen_large_acquire_ = true;
-    links_.OnLargeAcquire(request.connection,
-                          1 + std::min(further_names, kNamesMax) + bytes / kBytesPerUnit);
+    links_.OnLargeAcquire(connection,
+                          1 + std::min(further_names, kNamesMax) + *bytes / kBytesPerUnit);
   }
-  SubmitMutation<state::Acquire>(request, wire, bytes + further_names * kClaimOverheadBytes,
-                                 Admission::kNewWork, further_names * kCleanUpBytes);
+  *bytes += further_names * kClaimOverheadBytes;
+  return further_names * kCleanUpBytes;
 }
 
 void CommandRequests::On(const RequestRef& request, const pb::ReleaseRequest& wire, size_t bytes) {

@@ -68,6 +68,10 @@ class CommandRequests {
   [[nodiscard]] size_t CleanUpBytesOf(SessionId session) const;
   [[nodiscard]] size_t CleanUpBytesOf(ConnectionId connection, SessionId session,
                                       Sequence acquire) const;
+  // Adds to `bytes` what the acquire needs in the log beyond its request. Returns what its further
+  // names count as in an entry.
+  [[nodiscard]] size_t WeighAcquire(ConnectionId connection, const pb::AcquireRequest& wire,
+                                    size_t* bytes);
   // Each of these answers the request when it returns false or nothing.
   [[nodiscard]] bool ServesSessions(const RequestRef& request);
   [[nodiscard]] bool MayBindOneMore(const RequestRef& request);

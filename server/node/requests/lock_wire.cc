@@ -185,7 +185,8 @@ state::OpenSession CommandOf(const pb::OpenSessionRequest& request) {
           .ttl_ms = request.ttl_ms(),
           .grace_ms = request.grace_ms(),
           .owner_id = request.owner_id(),
-          .confirm_within_ms = request.confirm_within_ms()};
+          .confirm_within_ms = request.confirm_within_ms(),
+          .follows_unanswered = request.follows_unanswered()};
 }
 
 state::Command CommandOf(const pb::AttachSessionRequest& request) {
@@ -206,7 +207,10 @@ state::KeepAlives::One CommandOf(const pb::KeepAliveRequest& request, Connection
 }
 
 state::CloseSession CommandOf(const pb::CloseSessionRequest& request, ConnectionEpoch epoch) {
-  return {.session = SessionId{request.session_id()}, .epoch = epoch};
+  return {.session = SessionId{request.session_id()},
+          .epoch = epoch,
+          .nonce = request.nonce(),
+          .is_unused = request.is_unused()};
 }
 
 void ReadCommand(const pb::AcquireRequest& request, ConnectionEpoch epoch,
@@ -379,6 +383,7 @@ pb::CancelResult WireOf(state::CancelOutcome outcome) {
 pb::SessionEndReason WireOf(state::SessionEndReason reason, bool knows_marks) {
   switch (reason) {
     case state::SessionEndReason::kClosed:
+    case state::SessionEndReason::kGivenBack:
       return pb::SESSION_END_REASON_CLOSED;
     case state::SessionEndReason::kExpired:
       return pb::SESSION_END_REASON_EXPIRED;

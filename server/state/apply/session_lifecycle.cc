@@ -19,6 +19,7 @@ bool HasNonce(const Session& session, absl::string_view nonce) {
 HoldEnd HoldEndOf(SessionEndReason reason) {
   switch (reason) {
     case SessionEndReason::kClosed:
+    case SessionEndReason::kGivenBack:
       return HoldEnd::kReleased;
     case SessionEndReason::kExpired:
       return HoldEnd::kExpired;
@@ -41,12 +42,31 @@ SessionEndReason ReasonOfExpiry(const Session& session) {
   return is_disconnected ? SessionEndReason::kDisconnected : SessionEndReason::kExpired;
 }
 
+SessionEndReason ReasonOf(const CloseSession& command) {
+  return command.is_unused ? SessionEndReason::kGivenBack : SessionEndReason::kClosed;
+}
+
+// Returns true if the session's only acquire is a hold whose maximum has passed for its client.
+bool IsOverdue(const Tables& tables, const Session& session) {
+  if (session.acquires.size() != 1 || session.waits != 0) return false;
+  const HoldRecord& hold = tables.locks.hold(session.acquires.begin()->second.hold());
+  return hold.spec.max_hold_ms != 0 && hold.granted_at + hold.spec.max_hold_ms <= tables.time;
+}
+
+CommandResult Closed(CloseOutcome outcome) {
+  CommandResult result;
+  result.value = CloseResult{outcome};
+  return result;
+}
+
 }  // namespace
 
 // ---- Commands
 
 CommandResult SessionLifecycle::Apply(const OpenSession& command) {
   SessionTable& sessions = tables_.sessions;
+  // This also counts if the open is refused, because its client then gives up.
+  if (command.follows_unanswered) ++tables_.unanswered_opens;
   const int64_t first_ms =
       command.confirm_within_ms != 0 ? command.confirm_within_ms : command.ttl_ms;
   const ClusterTime deadline = tables_.LeaseFromNow(first_ms);
@@ -147,10 +167,29 @@ CommandResult SessionLifecycle::Apply(const KeepAlives& command) {
 
 CommandResult SessionLifecycle::Apply(const CloseSession& command) {
   const SessionSlot slot = tables_.sessions.Find(command.session);
+  if (!command.nonce.empty()) return CloseByNonce(slot, command);
   const Refusal refusal = CheckConnection(slot, command.epoch);
   if (refusal != Refusal::kNone) return Refused(refusal);
-  EndNow(slot, SessionEndReason::kClosed);
+  EndNow(slot, ReasonOf(command));
   return {};
+}
+
+CommandResult SessionLifecycle::CloseByNonce(SessionSlot slot, const CloseSession& command) {
+  if (slot == kNoRecord) return Refused(Refusal::kSessionEnded);
+  const Session& session = tables_.sessions[slot];
+  const bool is_own = HasNonce(session, command.nonce);
+  const bool is_revoked = !session.revoked().empty();
+  if (!session.IsRenewableAt(tables_.time)) {
+    const bool was_closed = session.ended && HoldEndOf(session.end_reason) == HoldEnd::kReleased;
+    return was_closed && is_own && !is_revoked ? Closed(CloseOutcome::kAlreadyClosed)
+                                               : Refused(Refusal::kSessionEnded);
+  }
+  if (!is_own) return Refused(Refusal::kWrongSecret);
+  // A close would be a release, without the lock-delay, and hide from the next holder how it ended.
+  if (!is_revoked && IsOverdue(tables_, session)) return Closed(CloseOutcome::kLost);
+  const bool is_lost = is_revoked || session.acquires.size() == session.waits;
+  EndNow(slot, ReasonOf(command));
+  return Closed(is_lost ? CloseOutcome::kLost : CloseOutcome::kClosed);
 }
 
 CommandResult SessionLifecycle::Apply(const EndSession& command) {
@@ -225,6 +264,12 @@ void SessionLifecycle::Expire(SessionSlot slot, Budget* budget) {
   }
 }
 
+void SessionLifecycle::Discard(SessionId session) {
+  const SessionSlot slot = tables_.sessions.Find(session);
+  tables_.sessions.End(slot, SessionEndReason::kClosed, tables_.time, tables_.time);
+  Forget(slot);
+}
+
 void SessionLifecycle::EndNow(SessionSlot slot, SessionEndReason reason) {
   // BeginEnd costs one unit.
   const uint64_t units = tables_.cluster.settings().cleanup_holds_max - 1;
@@ -244,11 +289,12 @@ void SessionLifecycle::BeginEnd(SessionSlot slot, SessionEndReason reason, Clust
 void SessionLifecycle::ContinueEnd(SessionSlot slot, Budget* budget) {
   const Session& session = tables_.sessions[slot];
   const HoldEnd end = HoldEndOf(session.end_reason);
+  const bool is_unused = session.end_reason == SessionEndReason::kGivenBack;
   while (!budget->is_exhausted() && !session.acquires.empty()) {
     const AcquireRef ref = session.acquires.begin()->second;
     budget->Spend(tables_.BulkOfEnding(ref));
     budget->Spend(ref.is_waiting() ? 1 + waiters_.Remove(ref.waiter())
-                                   : releaser_.End(ref.hold(), end));
+                                   : releaser_.End(ref.hold(), end, is_unused));
   }
   granter_.HandOver();
   if (session.acquires.empty()) Settle(slot);

@@ -47,6 +47,9 @@ class SessionLifecycle {
   // continues.
   void Expire(SessionSlot slot, Budget* budget);
 
+  // Forgets a new session that has no acquires, without an event.
+  void Discard(SessionId session);
+
   // Ends all sessions and removes all waiters, without events, for a restore from a backup
   // (refounding.h). Holds remain until the returned time, which is now plus the longest TTL of any
   // session and the margin for clock drift.
@@ -57,6 +60,7 @@ class SessionLifecycle {
 
  private:
   CommandResult Attach(SessionSlot slot);
+  CommandResult CloseByNonce(SessionSlot slot, const CloseSession& command);
   // Returns kNone if the session exists, is live, and `epoch` is its current connection.
   [[nodiscard]] Refusal CheckConnection(SessionSlot slot, ConnectionEpoch epoch) const;
   // Ends a session for CloseSession or EndSession. The clean-up gets a separate budget, and later

@@ -316,6 +316,12 @@ std::string TokensBelowCounter(const LockDatabase& db) {
                       db.last_number());
 }
 
+std::string OpenIndexFromLevelFive(const LockDatabase& db) {
+  const uint64_t count = db.tables().unanswered_opens;
+  if (count == 0 || db.feature_level() >= 5) return "";
+  return absl::StrCat(count, " unanswered opens at feature level ", db.feature_level());
+}
+
 std::string RepliesAboveX(const LockDatabase& db) {
   return ForEachSession(db, [](SessionSlot, const Session& session) {
     Sequence last = session.acknowledged_through;
@@ -548,6 +554,7 @@ constexpr std::array kInvariants = {
     Invariant{"LeaseBounded", LeaseBounded},
     Invariant{"TokensUnique", TokensUnique},
     Invariant{"TokensBelowCounter", TokensBelowCounter},
+    Invariant{"OpenIndexFromLevelFive", OpenIndexFromLevelFive},
     Invariant{"RepliesAboveX", RepliesAboveX},
     Invariant{"RepliesBounded", RepliesBounded},
     Invariant{"OutcomesFinal", OutcomesFinal},

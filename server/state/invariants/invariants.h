@@ -38,6 +38,7 @@
 //   TokensUnique           tokens, queue positions and session ids are draws of one counter, all
 //                          different
 //   TokensBelowCounter     none of them is above the counter, or zero
+//   OpenIndexFromLevelFive below that feature level, no unanswered open has been counted
 //   RepliesAboveX          remembered replies ascend, above what the client has acknowledged
 //   RepliesBounded         they lie within the window, so their number is bounded
 //   OutcomesFinal          kept outcomes are final

@@ -32,15 +32,17 @@
 //   version 4   feature level 3 or higher: the setting modern_principals, three more quota limits,
 //               policies in chunks, the principal of a delayed hold, and free locks with waiters
 //   version 5   feature level 4 or higher: sessions may be unconfirmed
+//   version 6   feature level 5 or higher: the count of unanswered opens, and the end kGivenBack
 //
 // All integers are little-endian. A number, time or duration has 8 bytes (two's complement; "never"
 // is the largest value), and an enum or flag has 1. A string is a u16 length and the bytes, and a
 // list is a u16 count and the elements. Members are sorted by node id, replies and outcomes by
-// sequence, and waiters by position. The payloads follow; [2] to [5] mark the version that added a
+// sequence, and waiters by position. The payloads follow; [2] to [6] mark the version that added a
 // field. types.h defines the values of the enums.
 //
 //    1 cluster   time, wall time, last number drawn, cluster id, u32 feature level, the first nine
-//                Settings in order, [2] highest node id ever given, [4] modern_principals
+//                Settings in order, [2] highest node id ever given, [4] modern_principals,
+//                [6] the number of opens with follows_unanswered
 //   10 policy    [3] lists of rules (who, verbs, names), quotas (who, sessions, locks, waiters) and
 //                access tokens (principal, hash); policy version; list of used file hashes;
 //                [4] unless it is empty, a list of quota limits (position of the quota,
@@ -92,7 +94,7 @@
 namespace lockd::state {
 
 inline constexpr absl::string_view kSnapshotMagic = "lockdsnp";
-inline constexpr uint16_t kSnapshotVersion = 5;  // and all before
+inline constexpr uint16_t kSnapshotVersion = 6;  // and all before
 inline constexpr size_t kSnapshotHeadBytes = 8 + 2;
 inline constexpr size_t kRecordHeadBytes = 1 + 2;
 // No record has more: the longest is a waiter that asks for many names, with a value.
@@ -126,6 +128,7 @@ struct ClusterRecord {
   uint32_t feature_level = 0;
   Settings settings;
   NodeId last_node_id;  // version 2; before, that of the last member
+  uint64_t unanswered_opens = 0;
 };
 
 struct EndRecord {
@@ -149,6 +152,7 @@ void ClusterFields(IO& io, T& c, uint16_t version) {
   SettingsFields(io, c.settings);
   if (version >= 2) io.Number(c.last_node_id);
   if (version >= 4) io.Number(c.settings.modern_principals);
+  if (version >= 6) io.Number(c.unanswered_opens);
 }
 
 template <typename IO, typename T>
@@ -266,7 +270,8 @@ void EndFields(IO& io, T& e) {
 [[nodiscard]] inline uint16_t SnapshotVersionOf(uint32_t feature_level,
                                                 const std::vector<Member>& members,
                                                 NodeId last_node_id) {
-  if (feature_level >= 4) return 5;
+  if (feature_level >= 5) return 6;
+  if (feature_level == 4) return 5;
   if (feature_level == 3) return 4;
   if (feature_level == 2) return 3;
   return AreAsFounded(members, last_node_id) ? 1 : 2;

@@ -214,12 +214,14 @@ absl::Status SnapshotLoader::OnCluster(FieldReader& io) {
       ValidateCommand(SetSettings{cluster.settings}, cluster.settings, cluster.feature_level);
   if (!settings.ok()) return Damaged(settings.message());
   if (cluster.feature_level == 0 || cluster.last_number > kNumberMax ||
-      cluster.last_node_id.value() > kNumberMax || !IsTime(cluster.time, kTimeMax)) {
+      cluster.unanswered_opens > kNumberMax || cluster.last_node_id.value() > kNumberMax ||
+      !IsTime(cluster.time, kTimeMax)) {
     return Damaged("a number is out of range");
   }
   tables_.time = cluster.time;
   tables_.wall_time = cluster.wall_time;
   tables_.last_number = cluster.last_number;
+  tables_.unanswered_opens = cluster.unanswered_opens;
   tables_.cluster.Restore(cluster.cluster_id, cluster.feature_level, cluster.settings,
                           cluster.last_node_id);
   return absl::OkStatus();
@@ -290,7 +292,9 @@ absl::Status SnapshotLoader::OnSession(FieldReader& io) {
        IsTime(session.grace_deadline, now + ServerDurationMs(session.grace_ms))) &&
       IsTime(session.kept_until, now + kEndedSessionKeptMs) &&
       IsBetween(session.end_reason, SessionEndReason::kClosed,
-                version_ >= 3 ? SessionEndReason::kRevoked : SessionEndReason::kRefounded) &&
+                version_ >= 6   ? SessionEndReason::kGivenBack
+                : version_ >= 3 ? SessionEndReason::kRevoked
+                                : SessionEndReason::kRefounded) &&
       revoked.size() <= kMarkedHoldsMax &&
       std::adjacent_find(revoked.begin(), revoked.end(), std::greater_equal<>()) == revoked.end();
   if (!is_in_range) return Damaged("a number is out of range");

@@ -61,6 +61,9 @@ Digest Tables::digest() const {
               .Word(settings.waiters_per_session_max)
               .Word(settings.cleanup_holds_max)
               .Finish());
+  if (unanswered_opens != 0) {
+    sum.Add(Hasher(DigestTag::kUnansweredOpens).Word(unanswered_opens).Finish());
+  }
   cluster.AddTo(&sum);
   return sum.value();
 }

@@ -76,9 +76,10 @@ struct Tables {
   // Makes the tables notify `snapshot` before each change. nullptr stops the notifications.
   void set_snapshot(SnapshotWriter* snapshot);
 
-  ClusterTime time;      // of the current or last entry
-  WallTime wall_time;    // of the last entry that had one; for display and RaiseTokenFloor
-  uint64_t last_number;  // the last result of NextNumber
+  ClusterTime time;               // of the current or last entry
+  WallTime wall_time;             // of the last entry that had one; for display and RaiseTokenFloor
+  uint64_t last_number;           // the last result of NextNumber
+  uint64_t unanswered_opens = 0;  // counts the opens with `follows_unanswered`
   ClusterMetadata cluster;
   DigestSum running_digest;  // maintained by the next three tables; it omits their young records
   SessionTable sessions{&running_digest};
