@@ -131,7 +131,7 @@ async function awaitGrant(cluster, body, limit, cancel) {
 }
 
 /**
- * Returns a confirmed grant, with the `age` and the `ttl_ms` of its first renewal.
+ * Returns a confirmed grant. If that takes a renewal, the grant has its `age` and `ttl_ms`.
  * @type {(cluster: Cluster, request: LockRequest, cancel?: AbortSignal) => Promise<any>}
  */
 async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
@@ -153,6 +153,8 @@ async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
     let grant;
     try {
       grant = await awaitGrant(cluster, body, limit, cancel);
+      const isFresh = !("confirm_within_ms" in body) && grant.age() < grant.ttl_ms / 4; // No renewal is due yet.
+      if (isFresh && !cancel?.aborted) return grant;
       const renewal = await call(cluster, "leases/renew", {lease: grant.lease}, limit(), cancel);
       if (renewal.age() < USABLE * renewal.ttl_ms) return {...grant, ...renewal};
       throw failure("lost", "the lease ended before its confirmation arrived");

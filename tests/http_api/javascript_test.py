@@ -217,6 +217,15 @@ class Example(SharedClusterTest):
         """))
         self.assertEqual(self.leader.holders(self.name), [])
 
+    def test_a_grant_that_is_old_when_it_arrives_is_renewed_before_the_work(self) -> None:
+        self.finish(self.start("""
+            const {fetch} = globalThis, paths = [];
+            let time = 0;
+            for (const clock of [Date, performance]) Object.defineProperty(clock, "now", {value: () => time});
+            globalThis.fetch = (url, init) => fetch(url, init).finally(() => paths.push(url.split("/v1/")[1]) === 1 && (time += 2500));
+            await withLock(cluster, {name}, () => assert.deepEqual(paths, ["leases", "leases/renew"]));
+        """, ttl_ms=10_000, endpoints=self.cluster.apis[:1]))
+
     def test_the_deadline_counts_from_the_request_not_from_the_response(self):
         """Each response is 20 s late, and then the machine sleeps. The program imitates both with the wall clock."""
         self.finish(self.start("""
