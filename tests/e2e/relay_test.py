@@ -33,6 +33,7 @@ class Forwarder(socketserver.ThreadingTCPServer):
         self.is_cut = False
         self.clients = set()
         self.accepted = 0
+        self.round_trips = 0  # connects, and the first reply after each request
         self.after_long_reply = []  # functions to call before a request that follows a long reply
         threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
         test.addCleanup(self.server_close)
@@ -55,6 +56,7 @@ class Forwarder(socketserver.ThreadingTCPServer):
 
     def finish_request(self, request, client_address):
         self.accepted += 1
+        self.round_trips += 1
         host, port = next(self.targets).split(":")
         with contextlib.suppress(OSError), socket.create_connection((host, int(port))) as upstream:
             if not self.is_from_node(client_address[1]):
@@ -62,9 +64,11 @@ class Forwarder(socketserver.ThreadingTCPServer):
             other = {request: upstream, upstream: request}
             for end in other:
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            replied = 0
+            replied, last_source = 0, None
             while data := (source := select.select(list(other), [], [])[0][0]).recv(65536):
                 replied += len(data) if source is upstream else 0
+                self.round_trips += source is upstream and last_source is request
+                last_source = source
                 if source is request and replied > 10_000 and self.after_long_reply:
                     self.after_long_reply.pop()()
                 if not (self.is_cut and request in self.clients):
@@ -196,6 +200,27 @@ class RelayTest(unittest.TestCase):
             if forwarders[frozen].accepted <= before + 8:
                 return
         self.fail("sessions have dialled the frozen follower")
+
+    def cost_of(self, cluster, status, *words):
+        """Returns the round trips to the leader and the commits of the cheapest run. A slow run also has pings."""
+        leader = cluster.leader()
+        costs = []
+        for _ in range(5):
+            forwarders = [Forwarder(self, cluster, [endpoint]) for endpoint in cluster.endpoints]
+            before = json.loads(cluster.ask("status", "--json"))[leader]["applied_index"]
+            done = cluster.lockctl(through(*forwarders), *words)
+            self.assertEqual(done.returncode, status, done.stderr)
+            after = json.loads(cluster.ask("status", "--json"))[leader]["applied_index"]
+            costs.append((forwarders[leader].round_trips, int(after) - int(before)))
+        return min(trips for trips, _ in costs), min(commits for _, commits in costs)
+
+    def test_the_round_trips_and_commits_of_one_lock(self):
+        self.assertEqual(self.cost_of(SecureCluster(self, 3), 0, "lock", "a", "--", "true"), (5, 2))
+        cluster = Cluster(self, 3)
+        self.assertEqual(self.cost_of(cluster, 0, "lock", "a", "--", "true"), (4, 2))
+        cluster.ask("acquire", "a", "--lease-file=lease", "--ttl=10m")
+        self.assertEqual(self.cost_of(cluster, 124, "lock", "a", "--try", "--quiet", "--", "true"), (3, 1))
+        self.assertEqual(cluster.metric(cluster.leader(), "sessions"), 1)
 
     def test_a_wait_fails_if_the_endpoints_lead_to_another_cluster(self):
         old, new = Cluster(self, 1), Cluster(self, 1)

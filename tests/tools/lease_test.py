@@ -473,4 +473,5 @@ class LeaseTest(LockctlTest):
         self.assert_nothing_left()
 
 
-run_side_by_side(LeaseTest)
+if __name__ == "__main__":
+    run_side_by_side(LeaseTest)

@@ -119,7 +119,6 @@ void Acquirer::Wait() {
 
 // A session is usually lost because this machine was asleep or cut off for too long.
 bool Acquirer::OnSetback(const absl::Status& why) {
-  has_requested_early_ = false;
   if (waits_since_.has_value() && TimeLeft() == kTry) return false;
   if (!absl::IsAborted(why)) {
     if (!lock_.quiet && !IsSameFailure(why, connect_error_)) {

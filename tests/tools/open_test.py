@@ -1,0 +1,122 @@
+"""Tests lockctl's open with an acquire, if the network delays or loses it. Each test runs in a thread of its own."""
+import contextlib
+import queue
+import signal
+import socket
+import threading
+
+from lease_test import Relay
+from lockctl_runs import STEADY, LockctlTest, run_side_by_side
+from lockd.core import wire
+from lockd.lock_pb2 import OpenSessionReply, OpenSessionRequest
+from nodes import TIMEOUT, eventually
+
+
+def read_frame(source: socket.socket) -> bytes:
+    head = source.recv(4, socket.MSG_WAITALL)
+    return head and head + source.recv(int.from_bytes(head, "little") - 4, socket.MSG_WAITALL)
+
+
+class DelayingRelay(Relay):
+    """Holds back an open with an acquire until `deliver`, even if its client has closed the connection."""
+
+    def __init__(self, test: LockctlTest) -> None:
+        self.drops_other_opens = False
+        self._may_deliver = threading.Event()
+        self._late_replies: queue.SimpleQueue[bytes] = queue.SimpleQueue()
+        self._delayed: set[socket.socket] = set()
+        super().__init__(test, wire.OPEN, is_executed=False)
+
+    def forward(self, source: socket.socket, target: socket.socket, is_reply: bool) -> None:
+        with contextlib.suppress(OSError):
+            while frame := read_frame(source):
+                if source in self._delayed:
+                    self._late_replies.put(frame[16:])
+                elif is_reply or frame[8] != wire.OPEN:
+                    target.sendall(frame)
+                elif OpenSessionRequest.FromString(frame[16:]).HasField("acquire"):
+                    self._delayed.add(target)
+                    self.has_struck.set()
+                    self._may_deliver.wait()
+                    target.sendall(frame)
+                    eventually(lambda: not self._late_replies.empty())
+                    break
+                elif not self.drops_other_opens:
+                    target.sendall(frame)
+
+    def deliver(self) -> bool:
+        """Returns whether the node has executed the open."""
+        self._may_deliver.set()
+        eventually(lambda: not self._late_replies.empty())
+        reply = OpenSessionReply.FromString(self._late_replies.get(timeout=TIMEOUT))
+        self._late_replies.put(b"")
+        return bool(reply.session_id or reply.HasField("acquire"))
+
+
+class OpenTest(LockctlTest):
+    def assert_nothing_left(self) -> None:
+        self.assertEqual(self.read("get", "a")["holders"], [])
+        self.assertEqual(self.cluster.metric(0, "sessions"), 0)
+
+    def test_a_copy_after_the_end_of_its_session_takes_no_lock(self) -> None:
+        relay = DelayingRelay(self)
+        self.start("lock", "a", relay.flag, "--timeout=30s", *STEADY, "--", "true").exits(0)
+        self.assertFalse(relay.deliver())
+        self.assert_nothing_left()
+
+    def test_a_copy_after_the_refusal_takes_no_lock(self) -> None:
+        holder, relay = self.hold("a"), DelayingRelay(self)
+        self.start("lock", "a", relay.flag, "--timeout=30s", "--try", *STEADY, "--", "true").exits(124)
+        holder.close_input().exits(0)
+        self.assertFalse(relay.deliver())
+        self.assert_nothing_left()
+
+    def test_a_copy_takes_no_lock_after_the_wait_has_continued_in_another_session(self) -> None:
+        relay = DelayingRelay(self)
+        relay.drops_other_opens = True
+        run = self.start("lock", "a", relay.flag, "--wait=2m", *STEADY, "--", "true").expect("trying again")
+        relay.drops_other_opens = False
+        run.exits(0)
+        self.assertFalse(relay.deliver())
+        self.assert_nothing_left()
+
+    def test_a_signal_during_the_open_leaves_nothing(self) -> None:
+        relay = DelayingRelay(self)
+        run = self.start("lock", "a", relay.flag, "--timeout=30s", *STEADY, "--", "sleep", "600")
+        self.assertTrue(relay.has_struck.wait(TIMEOUT))
+        run.process.terminate()
+        run.exits(128 + signal.SIGTERM)
+        self.assertFalse(relay.deliver())
+        self.assert_nothing_left()
+
+    def test_an_open_that_stays_unanswered_is_reported(self) -> None:
+        relay = DelayingRelay(self)
+        relay.drops_other_opens = True
+        self.start("lock", "a", relay.flag, "--", "true").exits(123).expect("may still be granted")
+        self.assertTrue(relay.deliver())
+
+    def test_a_grant_whose_reply_is_lost_is_found_again(self) -> None:
+        relay = Relay(self, wire.OPEN, is_executed=True)
+        self.start("lock", "a", relay.flag, "--timeout=30s", "--try", *STEADY, "--", "true").exits(0)
+        self.assertTrue(relay.has_struck.is_set())
+        self.assert_nothing_left()
+
+    def test_a_command_that_cannot_start_keeps_the_record_of_a_crash(self) -> None:
+        holder = self.hold("a", "--ttl=3s", "--grace=3s")
+        holder.process.kill()
+        self.start("lock", "a", "--", "./missing").exits(127)
+        run = self.start("lock", "a", "--", "sh", "-c", "echo $LOCKD_PREVIOUS").exits(0)
+        self.assertIn(run.out.strip(), ("expired", "disconnected"))
+
+    def test_the_release_of_a_lease_takes_one_commit(self) -> None:
+        commits = []
+        for _ in range(3):  # The cluster may write an entry of its own meanwhile.
+            self.cluster.ask("acquire", "a", "--lease-file=lease", "--ttl=10m")
+            before = int(self.read("status")[0]["applied_index"])
+            self.cluster.ask("release", "--lease-file=lease")
+            commits.append(int(self.read("status")[0]["applied_index"]) - before)
+        self.assertEqual(min(commits), 1)
+
+
+if __name__ == "__main__":
+    run_side_by_side(OpenTest)
