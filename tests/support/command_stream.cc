@@ -50,7 +50,11 @@ LogEntry CommandStream::Next() {
   entry.batch->wall_time =
       WallTime(1'800'000'000'000 + time_ms_ + static_cast<int64_t>(choose_(50)));
   for (uint64_t count = choose_(4); count > 0; --count) {
-    entry.batch->commands.push_back(SomeCommand());
+    const Command command = SomeCommand();
+    entry.batch->commands.push_back(command);
+    const auto* const close = std::get_if<CloseSession>(&command);
+    if (close != nullptr && !close->nonce.empty() && OneIn(3))
+      entry.batch->commands.push_back(command);
   }
   if (feature_level_ > 1 && !clients_.empty() && OneIn(8)) AddCrowd(&entry.batch->commands);
   if (feature_level_ > 1 && !clients_.empty() && OneIn(6)) AddConverters(&entry.batch->commands);
@@ -220,7 +224,12 @@ Command CommandStream::OpenCommand() {
   open.owner_id = absl::StrCat("owner-", nonces_);
   if (feature_level_ > 1 && !OneIn(3)) open.principal = absl::StrCat("team-", choose_(2));
   if (feature_level_ >= 4 && nonces_ % 3 == 0) open.confirm_within_ms = open.ttl_ms / 2;
-  return open;
+  if (clients_.empty() || !OneIn(feature_level_ >= 5 ? 2 : 40)) return open;
+  open.follows_unanswered = OneIn(4);
+  if (open.follows_unanswered && !OneIn(8)) return open;
+  Client fresh;
+  return OpenAndAcquire{open, OneIn(4) ? choose_(open_index_ + 2) : open_index_,
+                        std::get<Acquire>(AcquireCommand(fresh))};
 }
 
 Command CommandStream::SessionCommand() {
@@ -237,6 +246,13 @@ Command CommandStream::SessionCommand() {
       return AttachSession{client.session, OneIn(6) ? NonceOf(choose_(4)) : client.nonce,
                            /*skips_confirmation=*/feature_level_ >= 4 && started_ % 2 == 0};
     case 2:
+      if (OneIn(feature_level_ >= 5 ? 2 : 40)) {
+        return CloseSession{client.session, SomeEpoch(client),
+                            OneIn(4)   ? ""
+                            : OneIn(5) ? NonceOf(choose_(4))
+                                       : client.nonce,
+                            OneIn(2)};
+      }
       return CloseSession{client.session, SomeEpoch(client)};
     case 3:
     case 4:
@@ -470,16 +486,30 @@ void CommandStream::Learn(const LogEntry& entry, const ApplyResult& result) {
   for (size_t i = 0; i < result.results.size(); ++i) {
     const Command& command = entry.batch->commands[i];
     if (result.results[i].refusal == Refusal::kNone) LearnCluster(command);
-    if (const auto* opened = std::get_if<SessionResult>(&result.results[i].value)) {
+    const auto* const both = std::get_if<OpenAndAcquire>(&command);
+    const auto* const open = both != nullptr ? &both->open : std::get_if<OpenSession>(&command);
+    const auto* const opened = std::get_if<SessionResult>(&result.results[i].value);
+    const bool is_outdated =
+        opened != nullptr && opened->session.is_zero() && opened->outcomes.empty();
+    if (open != nullptr && open->follows_unanswered && !is_outdated &&
+        result.results[i].refusal != Refusal::kInvalid) {
+      ++open_index_;
+    }
+    if (opened != nullptr && !opened->session.is_zero()) {
       Client* client = Find(opened->session);
       if (client == nullptr) {
         if (clients_.size() == kClientsMax) clients_.erase(clients_.begin());
         client = &clients_.emplace_back();
         client->session = opened->session;
-        if (const auto* open = std::get_if<OpenSession>(&command)) client->nonce = open->nonce;
+        if (open != nullptr) client->nonce = open->nonce;
         if (const auto* a = std::get_if<AttachSession>(&command)) client->nonce = a->nonce;
       }
       client->epoch = opened->epoch;
+      if (both != nullptr && !opened->found) {
+        client->last = kFirstSequence;
+        Remember(client->acquires, {kFirstSequence, both->acquire.name});
+        LearnToken(opened->session, kFirstSequence, opened->outcomes.at(0).second);
+      }
       if (const auto* t = std::get_if<TakeOverSession>(&command)) client->nonce = t->new_nonce;
     }
     if (const auto* acquired = std::get_if<AcquireResult>(&result.results[i].value)) {

@@ -109,6 +109,7 @@ class CommandStream {
   uint64_t started_ = 0;  // first commands made
   int64_t time_ms_ = 0;
   uint64_t nonces_ = 0;
+  uint64_t open_index_ = 1;
   std::vector<Client> clients_;
   // As far as was learned.
   std::set<NodeId> members_;

@@ -136,6 +136,8 @@ const char* Name(SessionEndReason reason) {
       return "disconnected";
     case SessionEndReason::kRefounded:
       return "refounded";
+    case SessionEndReason::kGivenBack:
+      return "given-back";
     case SessionEndReason::kRevoked:
       return "revoked";
   }
@@ -174,7 +176,8 @@ std::string Text(const AcquireResult& result) {
 std::string Text(const OpenSession& c) {
   return StrCat("open nonce ", EscapeName(c.nonce), " ttl ", c.ttl_ms, " grace ", c.grace_ms,
                 " owner ", EscapeName(c.owner_id),
-                c.confirm_within_ms != 0 ? StrCat(" confirm within ", c.confirm_within_ms) : "");
+                c.confirm_within_ms != 0 ? StrCat(" confirm within ", c.confirm_within_ms) : "",
+                c.follows_unanswered ? " follows unanswered" : "");
 }
 std::string Text(const AttachSession& c) {
   return StrCat("attach s", c.session.value(), " nonce ", EscapeName(c.nonce),
@@ -199,7 +202,9 @@ std::string Text(const KeepAlives& c) {
   return text;
 }
 std::string Text(const CloseSession& c) {
-  return StrCat("close s", c.session.value(), "/", c.epoch.value());
+  return StrCat("close s", c.session.value(), "/", c.epoch.value(),
+                c.nonce.empty() ? "" : " nonce ", EscapeName(c.nonce),
+                c.is_unused ? " unused" : "");
 }
 std::string Text(const EndSession& c) {
   return StrCat("end-session s", c.session.value(), c.is_now ? " now" : "");
@@ -229,6 +234,9 @@ std::string Text(const Acquire& c) {
   if (more.wants_notice) StrAppend(&text, " wants-notice");
   if (!more.converts.is_zero()) StrAppend(&text, " converts #", more.converts.value());
   return text;
+}
+std::string Text(const OpenAndAcquire& c) {
+  return StrCat(Text(c.open), " at index ", c.open_index, " and ", Text(c.acquire));
 }
 std::string Text(const Release& c) {
   std::string text =
@@ -297,6 +305,10 @@ std::string Text(const SessionResult& r) {
     StrAppend(&text, ", #", acquire.value(), " ", Text(outcome));
   }
   return text;
+}
+std::string Text(const CloseResult& r) {
+  if (r.outcome == CloseOutcome::kLost) return "lost";
+  return r.outcome == CloseOutcome::kClosed ? "closed" : "already closed";
 }
 std::string Text(const KeepAliveResults& r) {
   std::string text = "kept alive:";

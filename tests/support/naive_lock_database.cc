@@ -59,6 +59,7 @@ CommandResult GivesReply(const Value& value) {
 HoldEnd EndOfHolds(SessionEndReason reason) {
   switch (reason) {
     case SessionEndReason::kClosed:
+    case SessionEndReason::kGivenBack:
       return HoldEnd::kReleased;
     case SessionEndReason::kExpired:
       return HoldEnd::kExpired;
@@ -211,7 +212,8 @@ void NaiveLockDatabase::ContinueEnd(Session& session, uint64_t& budget) {
     if (request.waits()) {
       Remove(request);
     } else {
-      EndHold(request, EndOfHolds(session.end_reason));
+      EndHold(request, EndOfHolds(session.end_reason),
+              session.end_reason == SessionEndReason::kGivenBack);
     }
   }
   // Handing on may come across the session's own waiters, and then nothing may be left.
@@ -244,6 +246,7 @@ void NaiveLockDatabase::Forget(Session& session, const std::vector<Sequence>& ac
 }
 
 CommandResult NaiveLockDatabase::Do(const OpenSession& command) {
+  if (command.follows_unanswered) ++open_index_;
   for (auto& [id, session] : sessions_) {
     if (!IsLive(session) || session.nonce != command.nonce) continue;
     if (session.is_revoked) return Refused(Refusal::kSessionEnded);
@@ -344,11 +347,42 @@ CommandResult NaiveLockDatabase::Do(const KeepAlives& command) {
 }
 
 CommandResult NaiveLockDatabase::Do(const CloseSession& command) {
+  const SessionEndReason reason =
+      command.is_unused ? SessionEndReason::kGivenBack : SessionEndReason::kClosed;
+  if (!command.nonce.empty()) return CloseByNonce(command, reason);
   const Refusal refusal = CheckConnection(command.session, command.epoch);
   if (refusal != Refusal::kNone) return Refused(refusal);
   uint64_t budget = settings_.cleanup_holds_max;
-  BeginEnd(sessions_.at(command.session), SessionEndReason::kClosed, time_, budget);
+  BeginEnd(sessions_.at(command.session), reason, time_, budget);
   return Gives(Done{});
+}
+
+CommandResult NaiveLockDatabase::CloseByNonce(const CloseSession& command,
+                                              SessionEndReason reason) {
+  Session* session = Find(command.session);
+  if (session == nullptr) return Refused(Refusal::kSessionEnded);
+  const bool has_revoked = !session->revoked_acquires.empty();
+  if (session->end_deadline && session->nonce == command.nonce && !has_revoked &&
+      (session->end_reason == SessionEndReason::kClosed ||
+       session->end_reason == SessionEndReason::kGivenBack)) {
+    return Gives(CloseResult{CloseOutcome::kAlreadyClosed});
+  }
+  if (!CanBeRenewed(*session)) return Refused(Refusal::kSessionEnded);
+  if (session->nonce != command.nonce) return Refused(Refusal::kWrongSecret);
+  const std::set<Sequence> acquires = AcquiresOf(session->id);
+  bool holds = false;
+  for (const Sequence acquire : acquires) {
+    const Request& request = *FindRequest(session->id, acquire);
+    if (request.waits()) continue;
+    holds = true;
+    const bool is_overdue =
+        request.max_hold_ms != 0 && request.grant.granted_at + request.max_hold_ms <= time_;
+    if (is_overdue && acquires.size() == 1 && !has_revoked)
+      return Gives(CloseResult{CloseOutcome::kLost});
+  }
+  uint64_t budget = settings_.cleanup_holds_max;
+  BeginEnd(*session, reason, time_, budget);
+  return Gives(CloseResult{holds && !has_revoked ? CloseOutcome::kClosed : CloseOutcome::kLost});
 }
 
 CommandResult NaiveLockDatabase::Do(const Disconnect& command) {
@@ -436,6 +470,25 @@ CommandResult NaiveLockDatabase::Do(const C& command) {
   const Value value = Execute(*session, command);
   session->replies[head.sequence] = value;
   return GivesReply(value);
+}
+
+CommandResult NaiveLockDatabase::Do(const OpenAndAcquire& command) {
+  if (command.open_index != 0 && command.open_index != open_index_) return Gives(SessionResult{});
+  CommandResult result = Do(command.open);
+  if (result.refusal != Refusal::kNone) return result;
+  SessionResult opened = std::get<SessionResult>(result.value);
+  if (opened.found) return result;
+  Acquire acquire = command.acquire;
+  acquire.mutation = {opened.session, opened.epoch, Sequence(1), Sequence(0), {}};
+  result = Do(acquire);
+  const AcquireResult reply = std::get<AcquireResult>(result.value);
+  if (AcquiresOf(opened.session).empty()) {
+    sessions_.erase(opened.session);
+    opened = {};
+  }
+  opened.outcomes = {{Sequence(1), reply}};
+  result.value = opened;
+  return result;
 }
 
 // ---- The cluster's own record

@@ -176,10 +176,12 @@ class NaiveLockDatabase {
   SessionResult Attach(Session& session);
 
   CommandResult Do(const OpenSession& command);
+  CommandResult Do(const OpenAndAcquire& command);
   CommandResult Do(const AttachSession& command);
   CommandResult Do(const TakeOverSession& command);
   CommandResult Do(const KeepAlives& command);
   CommandResult Do(const CloseSession& command);
+  CommandResult CloseByNonce(const CloseSession& command, SessionEndReason reason);
   CommandResult Do(const AbandonSession& command);
   CommandResult Do(const Disconnect& command);
   CommandResult Do(const EndSession& command);
@@ -281,6 +283,7 @@ class NaiveLockDatabase {
   ClusterTime time_;
   WallTime wall_time_;
   uint64_t counter_ = 0;
+  uint64_t open_index_ = 1;
   ClusterId cluster_id_;
   uint32_t feature_level_ = 1;
   Settings settings_;

@@ -99,7 +99,7 @@ TEST(Batch, OfEveryKindComesBackFieldByField) {
   const std::vector<Command> commands = OneOfEach();
   constexpr size_t kOfLevelTwo = 5;    // SetValue, TakeOverSession, Unlock, EndSession, SetPolicy
   constexpr size_t kOfLevelThree = 3;  // StagePolicy, CommitPolicy, RaiseTokenFloor
-  constexpr size_t kOfLevelFive = 1;   // AbandonSession
+  constexpr size_t kOfLevelFive = 2;   // AbandonSession, OpenAndAcquire
   ASSERT_EQ(commands.size() + kOfLevelTwo + kOfLevelThree + kOfLevelFive,
             std::variant_size_v<Command>);
   const std::string bytes = Encode(commands);

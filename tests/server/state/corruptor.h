@@ -66,6 +66,8 @@ struct LockDatabaseCorruptor {
   }
   ClusterTime& time() { return db.tables_.time; }
   uint64_t& counter() { return db.tables_.last_number; }
+  uint64_t& unanswered_opens() { return db.tables_.unanswered_opens; }
+  uint32_t& feature_level() { return db.tables_.cluster.feature_level_; }
   std::vector<Member>& members() { return db.tables_.cluster.members_; }
   NodeId& last_node_id() { return db.tables_.cluster.last_node_id_; }
   std::vector<LockSlot>& freed() { return db.context_.freed_locks(); }

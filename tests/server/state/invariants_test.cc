@@ -198,6 +198,7 @@ const std::vector<Case>& Cases() {
       // -- numbers --
       {"TokensUnique", [](C& c, S&) { c.hold("beta").token = c.hold("alpha").token; }},
       {"TokensBelowCounter", [](C& c, S&) { --c.counter(); }},
+      {"OpenIndexFromLevelFive", [](C& c, S&) { c.unanswered_opens() = 1; c.feature_level() = 4; }},
       {"RepliesAboveX", [](C& c, S& s) { c.session(s.ann()).acknowledged_through = Sequence(1); }},
       {"RepliesBounded",
        [](C& c, S& s) {

@@ -157,6 +157,17 @@ TEST(Oracle, StreamsReachEveryKindOfResultAndEvent) {
         if (std::holds_alternative<AbandonSession>(entry.batch->commands[at])) {
           ++seen[Text("abandon", result.refusal)];
         }
+        if (const auto* r = std::get_if<CloseResult>(&result.value)) {
+          ++seen[Text("close by nonce", r->outcome)];
+        }
+        const auto* const opened = std::get_if<SessionResult>(&result.value);
+        if (opened != nullptr &&
+            std::holds_alternative<OpenAndAcquire>(entry.batch->commands[at])) {
+          ++seen[opened->found ? "open finds"
+                 : opened->outcomes.empty()
+                     ? "open outdated"
+                     : Text("open and acquire", opened->outcomes[0].second.kind)];
+        }
         if (const auto* r = std::get_if<ReconcileResult>(&result.value)) {
           if (r->cancelled > 0) ++seen["reconcile cancelled"];
           if (r->released > 0) ++seen["reconcile released"];
@@ -241,6 +252,16 @@ TEST(Oracle, StreamsReachEveryKindOfResultAndEvent) {
                              "abandon 1",
                              "abandon 4",
                              "abandon 6",
+                             "close by nonce 1",
+                             "close by nonce 2",
+                             "close by nonce 3",
+                             "open finds",
+                             "open outdated",
+                             "open and acquire 1",
+                             "open and acquire 2",
+                             "open and acquire 3",
+                             "open and acquire 6",
+                             "ended 6",
                              "set value 1",
                              "set value 2",
                              "at once conversion 1",

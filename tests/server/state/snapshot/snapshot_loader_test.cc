@@ -108,7 +108,7 @@ TEST(SnapshotLoader, NamesAVersionThatItDoesNotKnow) {
   SnapshotLoader loader;
   const absl::Status status = loader.Add(content);
   EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition);
-  EXPECT_THAT(std::string(status.message()), HasSubstr("version 7, this build knows up to 5"));
+  EXPECT_THAT(std::string(status.message()), HasSubstr("version 7, this build knows up to 6"));
   EXPECT_EQ(loader.Add("more"), status) << "once wrong, always wrong";
   EXPECT_EQ(loader.Finish().status(), status);
 }
