@@ -28,6 +28,11 @@ constexpr size_t kBytesPerUnit = 256;
 constexpr uint64_t kWeighingInstructions = 150;  // for each unit of clean-up
 constexpr uint64_t kDisconnectInstructions = 1'500;
 
+// Keeps the pings of waiters at 2,000 a second, for up to 10,000 sessions.
+uint32_t WaiterIntervalMs(uint64_t sessions) {
+  return sessions <= 1'000 ? 0 : static_cast<uint32_t>(std::min<uint64_t>(sessions / 2, 5'000));
+}
+
 }  // namespace
 
 void CommandRequests::On(const RequestRef& request, const pb::OpenSessionRequest& wire,
@@ -139,6 +144,7 @@ void CommandRequests::On(const RequestRef& request, const pb::PingRequest& wire,
   FillStamp(context_, reply.mutable_stamp());
   reply.set_epoch(wire.epoch());
   reply.set_transmission(wire.transmission());
+  reply.set_waiter_interval_ms(WaiterIntervalMs(context_.database->session_count()));
   links_.Reply(request, reply);
 }
 

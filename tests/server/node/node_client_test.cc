@@ -352,6 +352,19 @@ TEST_F(OneNode, PingIsAnsweredOnlyForTheCurrentBinding) {
   EXPECT_EQ(env->log(1).size(), entries) << "not logged";
 }
 
+TEST_F(OneNode, OnlyALeaderWithManySessionsAsksWaitersToPingLess) {
+  Start();
+  TestClient client(*env, 1);
+  const TestClient::Session session = client.Open(600'000);
+  pb::PingRequest ping;
+  ping.set_session_id(session.id);
+  ping.set_epoch(session.epoch);
+  for (int open = 1; open < 1'000; ++open) client.Open(600'000);
+  EXPECT_EQ(client.Call<pb::PingReply>(Opcode::kPing, ping).waiter_interval_ms(), 0u);
+  for (int open = 1'000; open < 1'200; ++open) client.Open(600'000);
+  EXPECT_EQ(client.Call<pb::PingReply>(Opcode::kPing, ping).waiter_interval_ms(), 600u);
+}
+
 // ---- Limits
 
 TEST_F(OneNode, LimitsRequestsInFlightPerConnection) {
