@@ -4,7 +4,7 @@
 namespace lockd::client {
 namespace {
 
-class OpenWithAcquire : public testing::Test, public SessionHarness {
+class OpenWithAcquire : public ::testing::Test, protected SessionHarness {
  protected:
   using SentOpen = Sent<pb::OpenSessionRequest>;
 
