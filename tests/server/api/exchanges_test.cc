@@ -49,15 +49,18 @@ struct HttpCall {
 
 class ApiCluster {
  public:
-  ApiCluster() {
+  // Without `is_level_five`, the exchanges work as they do in an older cluster.
+  explicit ApiCluster(bool is_level_five) : is_level_five_(is_level_five) {
     env_.StartAll();
     leader_ = env_.AwaitLeader();
     follower_ = OtherThan(leader_);
+    env_.RunFor(200);
   }
 
   HttpCall& Begin(int node, const http::Request& request) {
     HttpCall& call = calls_.emplace_back(env_, node);
     call.link.random = Random(calls_.size());
+    if (is_level_five_) call.link.cluster.open_index = env_.node(node).database().open_index();
     call.exchange = std::get<0>(MakeExchange(request, &call.link));
     call.exchange->Start(env_.now());
     return call;
@@ -85,7 +88,8 @@ class ApiCluster {
   // Passes in what has arrived, and sends what follows from it. The nodes do not run.
   void Step(HttpCall& call) {
     if (!env_.IsUp(call.at)) return;
-    call.link.cluster = {.id = env_.node(call.at).database().cluster_id(), .is_in_event_ids = true};
+    call.link.cluster.id = env_.node(call.at).database().cluster_id();
+    call.link.cluster.is_in_event_ids = true;
     for (const node::Received& frame : call.client.Receive()) {
       call.exchange->OnFrame({frame.header, frame.payload}, env_.now());
     }
@@ -116,20 +120,95 @@ class ApiCluster {
     node::TestClient(env_, leader_).Call<lockd::pb::UnlockReply>(Opcode::kUnlock, unlock);
   }
 
+  const bool is_level_five_;
   node::NodeEnv env_{3};
   int leader_ = 0;
   int follower_ = 0;
   std::deque<HttpCall> calls_;
 };
 
-class ApiExchanges : public ::testing::Test, public ApiCluster {};
+class ApiExchanges : public ::testing::TestWithParam<bool>, public ApiCluster {
+ protected:
+  ApiExchanges() : ApiCluster(GetParam()) {}
+};
+INSTANTIATE_TEST_SUITE_P(AtLevelFive, ApiExchanges, ::testing::Bool());
+
+class ApiOneCommit : public ::testing::Test, public ApiCluster {
+ protected:
+  ApiOneCommit() : ApiCluster(/*is_level_five=*/true) {}
+
+  // Lets the call's request take effect, and replaces its reply with the error of a failover.
+  void LoseReply(HttpCall& call) {
+    Step(call);
+    env_.RunFor(10);
+    FailRequest(call, call.client.Receive().at(0).header);
+  }
+  void FailRequest(HttpCall& call, FrameHeader header) {
+    pb::Error error;
+    error.set_code(pb::ERROR_CODE_NOT_LEADER);
+    header.flags = kFlagReply | kFlagError;
+    call.exchange->OnFrame({header, error.SerializeAsString()}, env_.now());
+  }
+};
+
+// ---- From feature level 5 on
+
+TEST_F(ApiOneCommit, AGrantAFailedTryAndAReleaseAreOneRequestEach) {
+  HttpCall& grant = Blocker();
+  EXPECT_EQ(Await(Idempotent(follower_, 0)), 409);
+  EXPECT_EQ(Await(Use(follower_, "release", grant)), 200);
+  EXPECT_EQ(Await(Use(follower_, "release", grant)), 410);
+  for (const HttpCall& call : calls_) EXPECT_EQ(call.sent.size(), 1u);
+}
+
+TEST_F(ApiOneCommit, AnOpenThatArrivesAfterItsRefusalTakesNoLock) {
+  HttpCall& blocker = Blocker();
+  HttpCall& call = Idempotent(leader_, 0);
+  const NodeRequest late = call.exchange->TakeRequests().at(0);
+  FailRequest(call, late.header);
+  HttpCall& outdated = Acquire(leader_, R"("name":"b")");
+  outdated.is_frozen = true;
+  ASSERT_EQ(Await(call), 409);
+  ASSERT_EQ(Await(Use(leader_, "release", blocker)), 200);
+  call.client.SendFrame(late.header, late.payload);
+  Pass(100);
+  EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_FREE);
+  EXPECT_EQ(Await(Idempotent(leader_, 0)), 201);
+  outdated.is_frozen = false;
+  EXPECT_EQ(Await(outdated), 201);
+}
+
+TEST_F(ApiOneCommit, AHangUpAfterALostReplyGivesTheLockBack) {
+  HttpCall& call = Acquire(leader_, R"("name":"a","ttl_ms":600000)");
+  LoseReply(call);
+  ASSERT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_HELD);
+  HangUp(call);
+  EXPECT_EQ(Await(call), 400);
+  EXPECT_EQ(Sessions(), 0u);
+}
+
+TEST_F(ApiOneCommit, AReleaseWhoseReplyIsLostStillReportsTheTruth) {
+  for (const bool is_revoked : {false, true}) {
+    HttpCall& grant = Blocker();
+    if (is_revoked) Revoke();
+    HttpCall& release = Use(leader_, "release", grant);
+    LoseReply(release);
+    EXPECT_EQ(Await(release), is_revoked ? 410 : 200);
+  }
+  HttpCall& expired = Idempotent(leader_, 0);
+  ASSERT_EQ(Await(expired), 201);
+  Pass(4'000);
+  HttpCall& release = Use(leader_, "release", expired);
+  LoseReply(release);
+  EXPECT_EQ(Await(release), 410);
+}
 
 // ---- The life of a lease
 
-TEST_F(ApiExchanges, ALeaseWorksAtAnyNodeAndItsSecretStartsANewOneAfterItsEnd) {
+TEST_P(ApiExchanges, ALeaseWorksAtAnyNodeAndItsSecretStartsANewOneAfterItsEnd) {
   HttpCall& first = Idempotent(follower_, 0);
   ASSERT_EQ(Await(first), 201);
-  EXPECT_THAT(first.sent, ::testing::ElementsAre(Opcode::kOpenSession, Opcode::kAcquire));
+  EXPECT_EQ(first.sent.size(), GetParam() ? 1u : 2u);
   Pass(2'000);
   HttpCall& retry = Idempotent(leader_, 0);
   ASSERT_EQ(Await(retry), 201);
@@ -147,7 +226,7 @@ TEST_F(ApiExchanges, ALeaseWorksAtAnyNodeAndItsSecretStartsANewOneAfterItsEnd) {
   EXPECT_NE(next.Field("token"), first.Field("token"));
 }
 
-TEST_F(ApiExchanges, ALeaseOutlivesItsConnectionButNotItsTtl) {
+TEST_P(ApiExchanges, ALeaseOutlivesItsConnectionButNotItsTtl) {
   HttpCall& call = Idempotent(leader_, 0);
   ASSERT_EQ(Await(call), 201);
   call.client.Disconnect();
@@ -159,7 +238,7 @@ TEST_F(ApiExchanges, ALeaseOutlivesItsConnectionButNotItsTtl) {
   EXPECT_EQ(Sessions(), 0u);
 }
 
-TEST_F(ApiExchanges, ARefusedRequestLeavesNoSession) {
+TEST_P(ApiExchanges, ARefusedRequestLeavesNoSession) {
   Blocker();
   EXPECT_EQ(Await(Idempotent(follower_, 0)), 409);
   EXPECT_EQ(Await(Idempotent(follower_, 200)), 409);
@@ -168,7 +247,7 @@ TEST_F(ApiExchanges, ARefusedRequestLeavesNoSession) {
   EXPECT_EQ(Sessions(), 1u);
 }
 
-TEST_F(ApiExchanges, ARevokedHoldIsLostAndPassesOnOnlyAtItsRelease) {
+TEST_P(ApiExchanges, ARevokedHoldIsLostAndPassesOnOnlyAtItsRelease) {
   HttpCall& call = Idempotent(leader_, 0);
   ASSERT_EQ(Await(call), 201);
   Revoke();
@@ -179,10 +258,10 @@ TEST_F(ApiExchanges, ARevokedHoldIsLostAndPassesOnOnlyAtItsRelease) {
   EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_FREE);
 }
 
-TEST_F(ApiExchanges, AReleaseSurvivesAConcurrentRenewal) {
+TEST_P(ApiExchanges, AReleaseSurvivesAConcurrentRenewal) {
   HttpCall& call = Blocker();
   HttpCall& release = Use(leader_, "release", call);
-  Step(release);
+  if (!GetParam()) Step(release);  // the attach
   release.is_frozen = true;
   EXPECT_EQ(Await(Use(follower_, "renew", call)), 200);
   release.is_frozen = false;
@@ -192,7 +271,7 @@ TEST_F(ApiExchanges, AReleaseSurvivesAConcurrentRenewal) {
 
 // ---- Waiting
 
-TEST_F(ApiExchanges, AWaiterKeepsItsPlaceBeyondItsTtlAndAcrossAFailover) {
+TEST_P(ApiExchanges, AWaiterKeepsItsPlaceBeyondItsTtlAndAcrossAFailover) {
   HttpCall& blocker = Blocker();
   HttpCall& first = Idempotent(follower_, -1);
   Pass(100);
@@ -208,28 +287,29 @@ TEST_F(ApiExchanges, AWaiterKeepsItsPlaceBeyondItsTtlAndAcrossAFailover) {
   EXPECT_EQ(Sessions(), 1u);
 }
 
-TEST_F(ApiExchanges, ANodeWithoutALeaderGivesUp) {
+TEST_P(ApiExchanges, ANodeWithoutALeaderGivesUp) {
   env_.Crash(leader_);
   env_.Crash(OtherThan(leader_, follower_));
   EXPECT_EQ(Await(Idempotent(follower_, -1)), 503);
 }
 
-TEST_F(ApiExchanges, AHangUpAtAnyStepLeavesNothingBehind) {
-  for (int steps = 1; steps <= 2; ++steps) {
+TEST_P(ApiExchanges, AHangUpAtAnyStepLeavesNothingBehind) {
+  const int steps_to_grant = GetParam() ? 1 : 2;
+  for (int steps = 1; steps <= steps_to_grant; ++steps) {
     HttpCall& call = Idempotent(follower_, -1);
     for (int i = 0; i < steps; ++i) {
       Step(call);
       env_.RunFor(10);
     }
     EXPECT_EQ(Lock().status(),
-              steps == 2 ? lockd::pb::LOCK_STATUS_HELD : lockd::pb::LOCK_STATUS_FREE);
+              steps == steps_to_grant ? lockd::pb::LOCK_STATUS_HELD : lockd::pb::LOCK_STATUS_FREE);
     HangUp(call);
     EXPECT_EQ(Await(call), 400);
     EXPECT_EQ(Sessions(), 0u) << steps;
   }
 }
 
-TEST_F(ApiExchanges, AStopWithdrawsOnlyARequestThatCannotBeRetried) {
+TEST_P(ApiExchanges, AStopWithdrawsOnlyARequestThatCannotBeRetried) {
   Blocker();
   HttpCall& idempotent = Idempotent(follower_, -1);
   HttpCall& other = Acquire(follower_, R"("name":"a","wait_ms":-1,"ttl_ms":60000)");
@@ -241,7 +321,7 @@ TEST_F(ApiExchanges, AStopWithdrawsOnlyARequestThatCannotBeRetried) {
   EXPECT_EQ(Lock().waiters(), 1u);
 }
 
-TEST_F(ApiExchanges, AHangUpDuringALongOutageIsWithdrawnAfterIt) {
+TEST_P(ApiExchanges, AHangUpDuringALongOutageIsWithdrawnAfterIt) {
   Blocker();
   HttpCall& plain = Acquire(follower_, R"("name":"a","wait_ms":-1,"ttl_ms":600000)");
   HttpCall& idempotent =
@@ -258,9 +338,9 @@ TEST_F(ApiExchanges, AHangUpDuringALongOutageIsWithdrawnAfterIt) {
   EXPECT_EQ(Lock().waiters(), 0u);
 }
 
-TEST_F(ApiExchanges, ATryThatAFailoverDelaysIsWithdrawnByAHangUp) {
+TEST_P(ApiExchanges, ATryThatAFailoverDelaysIsWithdrawnByAHangUp) {
   HttpCall& call = Acquire(follower_, R"("name":"a","ttl_ms":600000)");
-  Pass(10);
+  if (!GetParam()) Pass(10);  // the open
   env_.Crash(leader_);
   for (int i = 0; i < 500; ++i) {
     HangUp(call);
@@ -270,7 +350,7 @@ TEST_F(ApiExchanges, ATryThatAFailoverDelaysIsWithdrawnByAHangUp) {
   EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_FREE);
 }
 
-TEST_F(ApiExchanges, NeitherAWaitNorAFailoverConfirmsALease) {
+TEST_P(ApiExchanges, NeitherAWaitNorAFailoverConfirmsALease) {
   HttpCall& blocker = Blocker();
   HttpCall& call =
       Acquire(follower_, R"("name":"a","wait_ms":-1,"ttl_ms":600000,"confirm_within_ms":3000)");
@@ -283,7 +363,7 @@ TEST_F(ApiExchanges, NeitherAWaitNorAFailoverConfirmsALease) {
   EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_FREE);
 }
 
-TEST_F(ApiExchanges, NoRenewalPromisesMoreThanTheMaximumHold) {
+TEST_P(ApiExchanges, NoRenewalPromisesMoreThanTheMaximumHold) {
   const LocalTime start = env_.now();
   HttpCall& call = Acquire(leader_, R"("name":"a","max_hold_ms":9000)");
   ASSERT_EQ(Await(call), 201);
@@ -298,7 +378,7 @@ TEST_F(ApiExchanges, NoRenewalPromisesMoreThanTheMaximumHold) {
 
 // ---- Requests with the same secret
 
-TEST_F(ApiExchanges, ARetryTakesOverTheWaitAndCanWithdrawIt) {
+TEST_P(ApiExchanges, ARetryTakesOverTheWaitAndCanWithdrawIt) {
   Blocker();
   HttpCall& first = Idempotent(follower_, -1);
   Pass(100);
@@ -312,7 +392,7 @@ TEST_F(ApiExchanges, ARetryTakesOverTheWaitAndCanWithdrawIt) {
   EXPECT_EQ(Sessions(), 1u);
 }
 
-TEST_F(ApiExchanges, ARetryWithAShorterWaitEndsTheWaitEarlier) {
+TEST_P(ApiExchanges, ARetryWithAShorterWaitEndsTheWaitEarlier) {
   Blocker();
   for (const int64_t wait_ms : {0, 1'500}) {
     HttpCall& first = Idempotent(follower_, -1);
@@ -325,7 +405,7 @@ TEST_F(ApiExchanges, ARetryWithAShorterWaitEndsTheWaitEarlier) {
   }
 }
 
-TEST_F(ApiExchanges, ALateHangUpDoesNotFreeTheLockOfARetry) {
+TEST_P(ApiExchanges, ALateHangUpDoesNotFreeTheLockOfARetry) {
   HttpCall& blocker = Blocker();
   HttpCall& first = Idempotent(follower_, -1);
   Pass(100);
@@ -342,7 +422,7 @@ TEST_F(ApiExchanges, ALateHangUpDoesNotFreeTheLockOfARetry) {
 }
 
 // The network has delayed the first attempt, so it has the newest epoch when it hangs up.
-TEST_F(ApiExchanges, ADuplicateThatHangsUpDoesNotFreeTheLock) {
+TEST_P(ApiExchanges, ADuplicateThatHangsUpDoesNotFreeTheLock) {
   HttpCall& granted = Idempotent(leader_, -1);
   ASSERT_EQ(Await(granted), 201);
   for (int steps = 1; steps <= 2; ++steps) {
@@ -357,7 +437,7 @@ TEST_F(ApiExchanges, ADuplicateThatHangsUpDoesNotFreeTheLock) {
   }
 }
 
-TEST_F(ApiExchanges, AnAbandonedRequestThatAttachesAfterAFailoverYieldsToTheRetry) {
+TEST_P(ApiExchanges, AnAbandonedRequestThatAttachesAfterAFailoverYieldsToTheRetry) {
   HttpCall& blocker = Blocker();
   HttpCall& first = Idempotent(follower_, -1);
   Pass(100);
@@ -373,7 +453,7 @@ TEST_F(ApiExchanges, AnAbandonedRequestThatAttachesAfterAFailoverYieldsToTheRetr
   EXPECT_EQ(Await(retry), 201);
 }
 
-TEST_F(ApiExchanges, ARetryThatMeetsAWithdrawalStartsOver) {
+TEST_P(ApiExchanges, ARetryThatMeetsAWithdrawalStartsOver) {
   HttpCall& blocker = Blocker();
   Idempotent(leader_, -1);
   Pass(100);
@@ -390,11 +470,11 @@ TEST_F(ApiExchanges, ARetryThatMeetsAWithdrawalStartsOver) {
   EXPECT_EQ(Await(third), 201);
 }
 
-TEST_F(ApiExchanges, AGrantThatIsGivenBackIsNeitherReportedNorCountedAsARelease) {
+TEST_P(ApiExchanges, AGrantThatIsGivenBackIsNeitherReportedNorCountedAsARelease) {
   ASSERT_EQ(Await(Acquire(leader_, R"("name":"a","ttl_ms":1000)")), 201);
   Pass(1'600);
   HttpCall& first = Idempotent(leader_, -1);
-  Pass(20);
+  Pass(GetParam() ? 10 : 20);
   first.is_frozen = true;
   const uint64_t unused_token = Lock().token();
   ASSERT_NE(unused_token, 0u);
@@ -408,7 +488,7 @@ TEST_F(ApiExchanges, AGrantThatIsGivenBackIsNeitherReportedNorCountedAsARelease)
   EXPECT_EQ(retry.Field("previous"), "expired");
 }
 
-TEST_F(ApiExchanges, ConcurrentRetriesAllGetTheSameLease) {
+TEST_P(ApiExchanges, ConcurrentRetriesAllGetTheSameLease) {
   for (int i = 0; i < 12; ++i) Idempotent(1 + i % 3, i % 2 * 10'000);
   for (const HttpCall& call : calls_) {
     ASSERT_EQ(Await(call), 201);
@@ -421,7 +501,7 @@ TEST(ApiRaces, NoOrderOfRetriesHangUpsAndFailoversEndsAReportedLease) {
   int grants = 0;
   for (uint64_t seed = 0; seed < 40; ++seed) {
     Random random(seed);
-    ApiCluster cluster;
+    ApiCluster cluster(/*is_level_five=*/seed % 2 == 0);
     HttpCall& blocker = cluster.Blocker();
     const uint64_t release_at = random.Below(60);
     const uint64_t crash_at = random.Below(150);
@@ -455,7 +535,7 @@ TEST(ApiRaces, NoOrderOfRetriesHangUpsAndFailoversEndsAReportedLease) {
 
 // ---- Reads
 
-TEST_F(ApiExchanges, AWatchResumesAfterAnyOfItsEventsAtAnotherNode) {
+TEST_P(ApiExchanges, AWatchResumesAfterAnyOfItsEventsAtAnotherNode) {
   const auto blocks = [](const HttpCall& call) {
     return std::vector<std::string>(absl::StrSplit(call.stream, "\n\n", absl::SkipEmpty()));
   };
@@ -478,7 +558,7 @@ TEST_F(ApiExchanges, AWatchResumesAfterAnyOfItsEventsAtAnotherNode) {
   }
 }
 
-TEST_F(ApiExchanges, AWatchEndsIfItsNodeIsCutOff) {
+TEST_P(ApiExchanges, AWatchEndsIfItsNodeIsCutOff) {
   HttpCall& watch = Begin(follower_, {.target = "/v1/watch"});
   Pass(11'000);
   EXPECT_EQ(watch.status(), 0);
@@ -486,7 +566,7 @@ TEST_F(ApiExchanges, AWatchEndsIfItsNodeIsCutOff) {
   EXPECT_EQ(Await(watch), 503);
 }
 
-TEST_F(ApiExchanges, ACursorOfAnotherTermIsRefused) {
+TEST_P(ApiExchanges, ACursorOfAnotherTermIsRefused) {
   const uint64_t term = env_.node(leader_).raft().term().value();
   const std::string target = "/v1/locks?cursor=1&term=";
   EXPECT_EQ(Await(Begin(follower_, {.target = absl::StrCat(target, term)})), 200);

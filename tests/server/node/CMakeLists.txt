@@ -45,6 +45,7 @@ lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
     requests/intake_test.cc
     requests/list_budget_test.cc
     requests/lock_wire_test.cc
+    requests/open_and_acquire_test.cc
     requests/operators_test.cc
     requests/relays_test.cc
     requests/setting_changes_test.cc
