@@ -11,6 +11,7 @@
 #include "server/state/command.h"
 #include "server/state/invariants/invariants.h"
 #include "server/state/lock_changes.h"
+#include "tests/sim/checks/applied_acquire.h"
 #include "tests/support/describe_state.h"
 #include "tests/support/raft/invariants.h"
 
@@ -227,10 +228,11 @@ void LogChecker::Append(const raft::Entry& entry, raft::Term term) {
   const std::string broken = state::FirstBrokenInvariant(*reference_);
   LOCKD_CHECK(broken.empty(), "StateInvariants: after index ", entry.index, ": ", broken);
   const state::Batch* const commands = batch.has_value() ? &*batch : nullptr;
+  if (commands != nullptr) CheckOpens(*commands, result);
   CheckOracle(entry, commands, result);
   LOCKD_CHECK(!oracle_.HasCycle(), "NoCycleStands: after index ", entry.index,
               " somebody waits for himself, and was not told");
-  if (commands != nullptr) NoteAcquires(*commands);
+  if (commands != nullptr) NoteAcquires(*commands, result);
   CheckGrants(commands, result);
   if (commands != nullptr) TellFreedNow(*commands, result);
   TellEnds(entry.index, result);
@@ -276,16 +278,27 @@ void LogChecker::CheckOracle(const raft::Entry& entry, const state::Batch* batch
   LOCKD_CHECK(false, "OracleAgrees: at index ", entry.index, " ", text);
 }
 
-void LogChecker::NoteAcquires(const state::Batch& batch) {
-  for (const state::Command& command : batch.commands) {
-    const auto* acquire = std::get_if<state::Acquire>(&command);
-    if (acquire == nullptr) continue;
-    locks_.try_emplace({acquire->mutation.session, acquire->mutation.sequence}, acquire->name);
-    owners_.try_emplace(acquire->name);
-    const Sequence converts = acquire->spec.more->converts;
-    if (!converts.is_zero()) {
-      converts_.try_emplace({acquire->mutation.session, acquire->mutation.sequence}, converts);
-    }
+// A client sends an acquire only with its first open, so a plain open with the same nonce is later.
+void LogChecker::CheckOpens(const state::Batch& batch, const state::ApplyResult& result) {
+  for (size_t i = 0; i < batch.commands.size(); ++i) {
+    const state::Command& command = batch.commands[i];
+    if (const auto* open = std::get_if<state::OpenSession>(&command))
+      opened_nonces_.insert(open->nonce);
+    const auto* const both = std::get_if<state::OpenAndAcquire>(&command);
+    if (both == nullptr || !AcquireIn(command, result.results[i])) continue;
+    LOCKD_CHECK(!opened_nonces_.contains(both->open.nonce),
+                "LateOpenTakesNoLock: ", state::Describe(command));
+  }
+}
+
+void LogChecker::NoteAcquires(const state::Batch& batch, const state::ApplyResult& result) {
+  for (size_t i = 0; i < batch.commands.size(); ++i) {
+    const std::optional<AppliedAcquire> acquire = AcquireIn(batch.commands[i], result.results[i]);
+    if (!acquire) continue;
+    locks_.try_emplace(acquire->id, acquire->request->name);
+    owners_.try_emplace(acquire->request->name);
+    const Sequence converts = acquire->request->spec.more->converts;
+    if (!converts.is_zero()) converts_.try_emplace(acquire->id, converts);
   }
 }
 
@@ -300,13 +313,9 @@ void LogChecker::CheckGrants(const state::Batch* batch, const state::ApplyResult
     }
   }
   for (size_t i = 0; i < result.results.size(); ++i) {
-    const auto* acquire = std::get_if<state::Acquire>(&batch->commands[i]);
-    const auto* value = std::get_if<state::AcquireResult>(&result.results[i].value);
-    if (acquire != nullptr && value != nullptr &&
-        result.results[i].refusal == state::Refusal::kNone &&
-        value->kind == state::AcquireOutcomeKind::kGranted) {
-      grants.push_back(
-          {value->grant.token, {acquire->mutation.session, acquire->mutation.sequence}});
+    const std::optional<AppliedAcquire> acquire = AcquireIn(batch->commands[i], result.results[i]);
+    if (acquire && acquire->reply->kind == state::AcquireOutcomeKind::kGranted) {
+      grants.emplace_back(acquire->reply->grant.token, acquire->id);
     }
   }
   std::sort(grants.begin(), grants.end());
@@ -359,7 +368,8 @@ void LogChecker::TellEnds(raft::Index index, const state::ApplyResult& result) {
   }
   for (const state::Event& event : result.events) {
     const auto* ended = std::get_if<state::SessionEnded>(&event);
-    if (ended != nullptr && ended->reason != state::SessionEndReason::kClosed) {
+    if (ended != nullptr && ended->reason != state::SessionEndReason::kClosed &&
+        ended->reason != state::SessionEndReason::kGivenBack) {
       listeners_.on_session_expired(ended->session);
     }
   }

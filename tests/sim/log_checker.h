@@ -20,6 +20,7 @@
 //                              entry
 //   NoCycleStands              nobody waits for himself: whoever would is told and does not wait.
 //                              (That nobody else is told so, the oracle sees to.)
+//   LateOpenTakesNoLock        the acquire of an open is never executed after a later open of its client
 //   TokensIncrease      (I-15) a grant's token is above all before it, in all clusters that were
 //                              restored before this one, too; a repeat says the same
 //
@@ -44,6 +45,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -138,7 +140,8 @@ class LogChecker {
   void CheckCommits(const SimNode& node, Replica& replica);
   void CheckOracle(const raft::Entry& entry, const state::Batch* batch,
                    const state::ApplyResult& result);
-  void NoteAcquires(const state::Batch& batch);
+  void CheckOpens(const state::Batch& batch, const state::ApplyResult& result);
+  void NoteAcquires(const state::Batch& batch, const state::ApplyResult& result);
   void CheckGrants(const state::Batch* batch, const state::ApplyResult& result);
   void CheckGrant(SessionId session, Sequence acquire, FencingToken token);
   // Whether the later acquire is the earlier one, or converts its hold.
@@ -159,6 +162,7 @@ class LogChecker {
   std::vector<Committed> committed_;  // entry i stands at index base + i + 1
   std::unique_ptr<state::LockDatabase> reference_ = std::make_unique<state::LockDatabase>();
   state::NaiveLockDatabase oracle_;
+  std::set<std::string> opened_nonces_;  // of opens without an acquire
   FencingToken last_token_;
   std::map<FencingToken, std::pair<SessionId, Sequence>> grants_;
   // Of acquires that convert a hold: the one that it went by until then.

@@ -108,6 +108,13 @@ TEST_F(HeldDeathTest, WhoeverWaitsForHimselfTripsNoCycleStands) {
   EXPECT_DEATH(Append(again), "NoCycleStands");
 }
 
+TEST_F(HeldDeathTest, AnOpenThatIsExecutedAfterALaterOneTripsLateOpenTakesNoLock) {
+  Append(state::SetFeatureLevel{5});
+  Append(state::CloseSession{SessionId(1), ConnectionEpoch(1)});
+  const state::OpenSession open{std::string(kNonceBytes, 'n'), 1'000, 0, ""};
+  EXPECT_DEATH(Append(state::OpenAndAcquire{open, 1, AcquireOf(1)}), "LateOpenTakesNoLock");
+}
+
 TEST_F(HeldDeathTest, WhatAnOperatorFreesAtOnceIsTold) {
   const FencingToken token = checker_.last_token();
   Append(state::Unlock{.name = "a", .token = {}, .is_now = true, .by = {}, .reason = {}});

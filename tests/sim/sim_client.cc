@@ -84,11 +84,15 @@ client::SessionConfig SimClient::MakeConfig(int64_t ttl_ms, int64_t grace_ms) co
 }
 
 void SimClient::OpenSession() {
-  StartMachine(
-      MakeConfig(options_.swarm.ttl_ms, random_.Chance(1, 2) ? options_.swarm.grace_ms : 0));
+  client::SessionConfig config =
+      MakeConfig(options_.swarm.ttl_ms, random_.Chance(1, 2) ? options_.swarm.grace_ms : 0);
+  const bool is_cold = random_.Chance(1, 2);
+  if (is_cold) config.open_kind = client::OpenKind::kWithAcquire;
+  StartMachine(std::move(config));
   Trace(absl::StrCat("opens session number ", session_));
   tasks_.assign(options_.swarm.nests_locks ? kInnerTask + 1 : kOuterTask, Task{});
   for (size_t task = 0; task < tasks_.size(); ++task) Think(task);
+  if (is_cold) BeginAcquire(random_.Below(kOuterTask));
   ScheduleTurn();
 }
 
@@ -256,7 +260,10 @@ void SimClient::CarryOut(client::SessionActions actions) {
     const auto found = links_.find(actions.send_link);
     if (found != links_.end()) {
       if (sent_.size() < kSentBytesKept) sent_ += actions.send;
-      if (faults_->Strikes(Fault::kClientSendsTwice)) {
+      // An open with an acquire is the one request that a client must not repeat.
+      const bool may_repeat =
+          !fsm_->session_id().is_zero() || fsm_->open_kind() != client::OpenKind::kAfterUnanswered;
+      if (may_repeat && faults_->Strikes(Fault::kClientSendsTwice)) {
         network_->Send(found->second, options_.host, actions.send);
       }
       network_->Send(found->second, options_.host, std::move(actions.send));

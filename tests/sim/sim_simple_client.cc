@@ -109,6 +109,8 @@ void SimSimpleClient::OpenSession(int64_t confirm_ms) {
   session_ = SessionId(0);
   cluster_ = 0;
   sequence_ = 0;
+  opens_ = 0;
+  is_cold_ = false;
   step_ = Step::kThinking;
   Connect();
 }
@@ -284,12 +286,7 @@ void SimSimpleClient::OnReply(const SentRequest& sent_request, const FrameView& 
       OnHello(Understand<pb::ServerHello>(frame));
       break;
     case Opcode::kOpenSession:
-      session_ = SessionId(Understand<pb::OpenSessionReply>(frame).session_id());
-      safe_until_ = LocalTime(0);
-      Trace(absl::StrCat("has session ", session_, " at node ", node_));
-      OnRenewed(sent_request);
-      OnAttached();
-      Think();
+      OnOpened(sent_request, Understand<pb::OpenSessionReply>(frame));
       break;
     case Opcode::kAttachSession:
       OnRenewed(sent_request);
@@ -305,7 +302,7 @@ void SimSimpleClient::OnReply(const SentRequest& sent_request, const FrameView& 
       OnReleased(Understand<pb::ReleaseReply>(frame));
       break;
     default:
-      EndSession();  // closed
+      OnClosed(Understand<pb::CloseSessionReply>(frame));
   }
 }
 
@@ -314,14 +311,11 @@ void SimSimpleClient::OnHello(const pb::ServerHello& hello) {
     Retry("it belongs to no cluster yet");
     return;
   }
+  if (is_cold_ && hello.cluster_id() != cluster_) return LoseSession("its cluster was replaced");
   cluster_ = hello.cluster_id();
+  open_index_ = hello.open_index();
   if (session_.is_zero()) {
-    pb::OpenSessionRequest request;
-    request.set_nonce(nonce_);
-    request.set_ttl_ms(options_.swarm.simple_ttl_ms);
-    request.set_confirm_within_ms(confirm_ms_);
-    request.set_owner_id(absl::StrCat("simple-", options_.host));
-    Ask(Opcode::kOpenSession, request);
+    SendOpen();
   } else {
     pb::AttachSessionRequest request;
     request.set_session_id(session_.value());
@@ -329,6 +323,48 @@ void SimSimpleClient::OnHello(const pb::ServerHello& hello) {
     request.set_skips_confirmation(confirm_ms_ != 0);
     Ask(Opcode::kAttachSession, request);
   }
+}
+
+void SimSimpleClient::SendOpen() {
+  pb::OpenSessionRequest request;
+  request.set_nonce(nonce_);
+  request.set_ttl_ms(options_.swarm.simple_ttl_ms);
+  request.set_confirm_within_ms(confirm_ms_);
+  request.set_owner_id(absl::StrCat("simple-", options_.host));
+  request.set_follows_unanswered(is_cold_);
+  if (opens_++ == 0 && open_index_ != 0 && !is_finishing_ && random_.Chance(19, 20) &&
+      ChooseAcquire()) {
+    is_cold_ = true;
+    request.set_open_index(open_index_);
+    *request.mutable_acquire() = AcquireRequest();
+  }
+  Ask(Opcode::kOpenSession, request);
+}
+
+void SimSimpleClient::OnOpened(const SentRequest& sent_request, const pb::OpenSessionReply& reply) {
+  session_ = SessionId(reply.session_id());
+  if (session_.is_zero() && !reply.has_acquire()) return SendOpen();  // It was outdated.
+  if (session_.is_zero()) {
+    OnAcquired(reply.acquire());
+    return Disconnect();
+  }
+  safe_until_ = LocalTime(0);
+  Trace(absl::StrCat("has session ", session_, " at node ", node_));
+  OnRenewed(sent_request);
+  if (reply.acquire().result() == pb::ACQUIRE_RESULT_GRANTED) {
+    is_attached_ = true;
+    KeepAliveSoon();
+    return OnAcquired(reply.acquire());
+  }
+  if (is_cold_ && !reply.has_acquire() && !reply.found()) {
+    // The first open may have got the lock in a session that has expired since.
+    const client::OperationId acquire(sequence_);
+    options_.listener->OnAcquireEnded(*this, lock_, acquire, client::AcquireStatus::kSessionLost,
+                                      FencingToken(0));
+    options_.listener->OnAcquireCalled(*this, lock_, acquire);
+  }
+  OnAttached();
+  if (!is_cold_) Think();
 }
 
 void SimSimpleClient::OnAttached() {
@@ -356,24 +392,30 @@ pb::Mutation SimSimpleClient::NewMutation() const {
   return mutation;
 }
 
+pb::AcquireRequest SimSimpleClient::AcquireRequest() const {
+  pb::AcquireRequest request;
+  request.set_name(lock_);
+  request.set_mode(pb::LOCK_MODE_EXCLUSIVE);
+  request.set_wait_ms(wait_ms_);
+  return request;
+}
+
 void SimSimpleClient::SendRequest() {
   if (!is_attached_) return;
   if (step_ == Step::kAcquiring) {
-    pb::AcquireRequest request;
+    pb::AcquireRequest request = AcquireRequest();
     *request.mutable_mutation() = NewMutation();
-    request.set_name(lock_);
-    request.set_mode(pb::LOCK_MODE_EXCLUSIVE);
-    request.set_wait_ms(wait_ms_);
     Ask(Opcode::kAcquire, request, /*may_wait=*/wait_ms_ != 0);
-  } else if (step_ == Step::kReleasing) {
+  } else if (step_ == Step::kReleasing && !is_cold_) {
     pb::ReleaseRequest request;
     *request.mutable_mutation() = NewMutation();
     request.set_name(lock_);
     request.set_token(token_.value());
     Ask(Opcode::kRelease, request);
-  } else if (step_ == Step::kClosing) {
+  } else if (step_ == Step::kReleasing || step_ == Step::kClosing) {
     pb::CloseSessionRequest request;
     request.set_session_id(session_.value());
+    if (is_cold_) request.set_nonce(nonce_);
     Ask(Opcode::kCloseSession, request);
   }
 }
@@ -384,26 +426,30 @@ void SimSimpleClient::Think() {
 }
 
 void SimSimpleClient::BeginAcquire() {
-  if (is_finishing_ || random_.Chance(1, 20)) {
+  if (session_.is_zero()) return EndSession();  // The refusal of a cold acquire has left none.
+  if (is_finishing_ || is_cold_ || random_.Chance(1, 20)) {
     step_ = Step::kClosing;
     options_.listener->OnSessionGivenUp(session_);
     SendRequest();
-    return;
+  } else if (ChooseAcquire()) {
+    SendRequest();
+  } else {
+    Think();
   }
+}
+
+bool SimSimpleClient::ChooseAcquire() {
   lock_ = absl::StrCat("lock-", random_.Below(options_.swarm.locks));
   wait_ms_ = -1;
   if (random_.Chance(1, 4)) wait_ms_ = 0;
   if (random_.Chance(1, 3)) wait_ms_ = static_cast<int64_t>(random_.Between(1, 2'000));
-  if (options_.omitted_operations.Contains((*options_.operations)++)) {
-    Think();
-    return;
-  }
+  if (options_.omitted_operations.Contains((*options_.operations)++)) return false;
   ++counts_.acquires;
   ++sequence_;
   step_ = Step::kAcquiring;
   Trace(absl::StrCat("acquires ", lock_, " as ", sequence_, " wait ", wait_ms_));
   options_.listener->OnAcquireCalled(*this, lock_, client::OperationId(sequence_));
-  SendRequest();
+  return true;
 }
 
 void SimSimpleClient::OnAcquired(const pb::AcquireReply& reply) {
@@ -456,6 +502,16 @@ void SimSimpleClient::OnReleased(const pb::ReleaseReply& reply) {
       *this, lock_, token_,
       is_released ? client::ReleaseStatus::kReleased : client::ReleaseStatus::kNotHeld);
   Think();
+}
+
+void SimSimpleClient::OnClosed(const pb::CloseSessionReply& reply) {
+  if (step_ == Step::kReleasing) {
+    options_.listener->OnReleaseEnded(
+        *this, lock_, token_,
+        reply.was_lost() ? client::ReleaseStatus::kNotHeld : client::ReleaseStatus::kReleased);
+    options_.listener->OnSessionGivenUp(session_);
+  }
+  EndSession();
 }
 
 std::vector<std::unique_ptr<SimSimpleClient>> MakeSimpleClients(

@@ -4,7 +4,8 @@
 //
 // Its program pauses, acquires a lock (with a try, a timeout or an unlimited wait), reads and
 // writes the protected resource, releases the lock, and repeats. Occasionally it replaces its
-// session, or crashes and restarts.
+// session, or crashes and restarts. Some sessions are *cold*: the open carries their only acquire,
+// and a close by nonce releases the lock.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SIM_SIM_SIMPLE_CLIENT_H_
@@ -98,6 +99,8 @@ class SimSimpleClient : public ClientProcess {
   void OnError(const pb::Error& error);
   void OnReply(const SentRequest& sent_request, const FrameView& frame);
   void OnHello(const pb::ServerHello& hello);
+  void SendOpen();
+  void OnOpened(const SentRequest& sent_request, const pb::OpenSessionReply& reply);
   void OnAttached();
   void KeepAliveSoon();
 
@@ -107,9 +110,13 @@ class SimSimpleClient : public ClientProcess {
   [[nodiscard]] pb::Mutation NewMutation() const;
   void Think();
   void BeginAcquire();
+  // Chooses the next acquire. Returns false if it is to be omitted.
+  [[nodiscard]] bool ChooseAcquire();
+  [[nodiscard]] pb::AcquireRequest AcquireRequest() const;
   void OnAcquired(const pb::AcquireReply& reply);
   void Work();
   void OnReleased(const pb::ReleaseReply& reply);
+  void OnClosed(const pb::CloseSessionReply& reply);
   void Trace(const std::string& text) const;
 
   Scheduler* const scheduler_;
@@ -128,6 +135,9 @@ class SimSimpleClient : public ClientProcess {
   SessionId session_;     // zero: not open yet
   uint64_t cluster_ = 0;  // that of the session
   uint64_t sequence_ = 0;
+  uint64_t open_index_ = 0;  // of the last hello
+  uint64_t opens_ = 0;       // sent with this nonce
+  bool is_cold_ = false;
   LocalTime safe_until_;
   int64_t confirm_ms_ = 0;  // 0 from the connection on whose attach confirms the session
 

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "server/state/lock_changes.h"
+#include "tests/sim/checks/applied_acquire.h"
 
 namespace lockd::sim {
 namespace {
@@ -31,10 +32,8 @@ void HoldLedger::Applied(const state::Batch* batch, const state::ApplyResult& re
     if (sets_value) holds_[{change.session, change.acquire}].value = std::string(change.value);
   }
   for (size_t i = 0; batch != nullptr && i < result.results.size(); ++i) {
-    const auto* const acquire = std::get_if<state::Acquire>(&batch->commands[i]);
-    const auto* const outcome = std::get_if<state::AcquireResult>(&result.results[i].value);
-    if (acquire == nullptr || outcome == nullptr) continue;
-    NoteOutcome({acquire->mutation.session, acquire->mutation.sequence}, *outcome, real_ns);
+    const std::optional<AppliedAcquire> acquire = AcquireIn(batch->commands[i], result.results[i]);
+    if (acquire) NoteOutcome(acquire->id, *acquire->reply, real_ns);
   }
   for (const state::Event& event : result.events) {
     const auto* const done = std::get_if<state::AcquireDone>(&event);
