@@ -88,8 +88,9 @@ LocalTime Link::PingAt(const Stake& stake) const {
     const int64_t every_ns =
         relies_on_standbys_ ? timeouts_.standby_ping_ns : timeouts_.quiet_ping_ns;
     const LocalTime quiet_at = std::max(pinged_at_, quiet_since) + every_ns;
-    // Keep-alives still reveal a silent leader in time for the session. A grace has its own pings.
-    const LocalTime waiter_at = pinged_at_ + (stake.has_holds ? 0 : waiter_ping_ns_);
+    // Keep-alives still reveal a silent leader in time for the session.
+    const bool may_ping_less = !stake.has_holds && context_.config.grace_ms == 0;
+    const LocalTime waiter_at = pinged_at_ + (may_ping_less ? waiter_ping_ns_ : 0);
     at = std::min(at, std::max({quiet_at, waiter_at, busy_until_}));
   }
   return at;
