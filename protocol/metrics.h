@@ -59,6 +59,8 @@ inline constexpr Metric kMetrics[] = {
      "Longest event loop iteration since the process started, in seconds of wall time"},
     {"process_cpu_us", MetricKind::kCounter, MetricUnit::kMicroseconds, "",
      "CPU time used by the process, in seconds"},
+    {"process_written_bytes", MetricKind::kCounter, MetricUnit::kBytes, "",
+     "Bytes that the process has written to disks; 0 if the system does not count them"},
     {"cluster_time_ms", MetricKind::kGauge, MetricUnit::kMilliseconds, "",
      "Cluster time, the clock by which leases expire, in seconds"},
     {"first_index", MetricKind::kGauge, MetricUnit::kIndex, "",

@@ -28,6 +28,13 @@ int64_t ThreadCpuNs() {
   return int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;
 }
 
+// Linux counts blocks of 512 bytes.
+uint64_t ProcessWrittenBytes() {
+  rusage usage{};
+  getrusage(RUSAGE_SELF, &usage);
+  return static_cast<uint64_t>(usage.ru_oublock) * 512;
+}
+
 uint64_t ProcessCpuUs() {
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);
@@ -362,6 +369,7 @@ void NodeRunner::RefreshMetrics() {
   metrics.Set("longest_turn_cpu_us", turn_times_.longest_cpu_us());
   metrics.Set("rss_bytes", sys::ResidentBytes());
   metrics.Set("process_cpu_us", ProcessCpuUs());
+  metrics.Set("process_written_bytes", ProcessWrittenBytes());
   metrics.Set("client_connections", clients_->size());
   if (callbacks_.on_measure) callbacks_.on_measure(metrics);
   if (identity_ == nullptr) return;
