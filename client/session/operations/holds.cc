@@ -107,11 +107,7 @@ LocalTime Holds::SafeUntil(OperationId hold) const {
 // ---- Releases and losses
 
 void Holds::StartRelease(Operation& operation, const Releasing& release) {
-  Releasing& started = table_.SetState(operation, release);
-  // Only a release by id can be unused, which keeps the record of the previous holder's crash.
-  started.needs_id |= started.is_unused && started.hold.grant.previous != HoldEnd::kReleased &&
-                      context_.feature_level >= kModesFeatureLevel;
-  conversions_.OnHoldEnded(started.hold);
+  conversions_.OnHoldEnded(table_.SetState(operation, release).hold);
   sender_.QueueUrgent(RequestKind::kRelease, operation.id);
 }
 
