@@ -39,6 +39,8 @@ struct LogWrite {
   // Moves the log to format 3, unless it is there already. Older versions of lockd cannot open it
   // afterwards, so this is set only once feature level 3 is committed.
   bool needs_format_3 = false;
+  // The disk lacks its reserve, so the log keeps only a few retired segments for reuse.
+  bool is_disk_low = false;
 };
 struct LogWriteDone {
   uint64_t id = 0;

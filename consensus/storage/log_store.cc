@@ -277,6 +277,7 @@ LogWrite LogStore::WithShortLog(const LogWrite& write) {
 }
 
 std::unique_ptr<WriteJob> LogStore::PlanChecked(const LogWrite& write) {
+  is_disk_low_ = write.is_disk_low;
   InFlight planned{.done = {.id = write.id},
                    .sequence = position_.sequence,
                    .begins_segment = BeginsSegment(write)};
@@ -395,7 +396,7 @@ void LogStore::RetireSegmentsBelow(uint64_t life) {
 // A switch may retire a segment, and recycling that is cheaper than preparing a new one.
 std::optional<FileJob> LogStore::TakeFileJob() {
   if (!failed_.ok() || is_switching()) return std::nullopt;
-  return spares_.TakeFileJob(segments_.size());
+  return spares_.TakeFileJob(is_disk_low_ ? 0 : segments_.size());
 }
 
 uint64_t LogStore::bytes_on_disk() const {

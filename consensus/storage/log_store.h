@@ -174,6 +174,7 @@ class LogStore {
   std::vector<std::unique_ptr<WriteJob>> idle_jobs_;  // for the newest segment
   std::vector<SegmentFile> segments_;  // in use, ascending by life; the newest is last
   SpareSegments spares_;
+  bool is_disk_low_ = false;  // as of the last write
 
   std::unique_ptr<File> read_file_;  // kept for the next Read
   uint64_t read_life_ = 0;

@@ -22,7 +22,8 @@ void LogWriter::Start(raft::WriteRequest write) {
                         .entries = std::move(write.entries),
                         .cluster_id = {},
                         .base = write.base,
-                        .needs_format_3 = uses_format_3()};
+                        .needs_format_3 = uses_format_3(),
+                        .is_disk_low = context_.disk_space.is_low()};
   if (has_unsaved_cluster_id()) {
     saved_cluster_id_ = context_.formation.cluster_id();
     job.cluster_id = saved_cluster_id_;

@@ -115,12 +115,12 @@ TEST_F(Snapshots, TheDiskHoldsTwoOfThemAndALogThatDoesNotGrow) {
   }
   for (size_t node = 0; node < 3; ++node) {
     SCOPED_TRACE(node);
-    // What two snapshots do not cover, twice since each batch is written twice, and the segments
-    // that are prepared: a quarter of what went through it. A slow snapshot leaves a longer log,
-    // until two more have been taken.
+    // The log reuses its files, so they stay at their peak: the writes of two snapshot intervals,
+    // or 2.8 MiB. That is less than a tenth of what went through it. A slow snapshot leaves a longer
+    // log, until two more have been taken.
     EXPECT_TRUE(Eventually([&] {
       Churn(16);
-      return BytesIn(cluster_.data_dir(node) / "wal") < 2u * 1024 * 1024;
+      return BytesIn(cluster_.data_dir(node) / "wal") < 4u * 1024 * 1024;
     })) << BytesIn(cluster_.data_dir(node) / "wal");
     // Names come and go while they are listed.
     size_t whole = 0;

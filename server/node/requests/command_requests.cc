@@ -28,10 +28,19 @@ constexpr size_t kBytesPerUnit = 256;
 constexpr uint64_t kWeighingInstructions = 150;  // for each unit of clean-up
 constexpr uint64_t kDisconnectInstructions = 1'500;
 
-// Returns how long the session lives without a renewal, as of the last applied entry.
+// Returns how long the session lives without a renewal, as of the last applied entry. A session
+// that renews again within a pause is not idle: its caller awaits the reply. It counts as having
+// little time left, so that it waits only briefly.
 int64_t TimeLeftMs(const state::LockDatabase& database, SessionId session) {
   const state::SessionSlot slot = database.sessions().Find(session);
-  return slot == state::kNoRecord ? 0 : database.sessions()[slot].deadline - database.time();
+  if (slot == state::kNoRecord) return 0;
+  constexpr int64_t kBriefPauseMs = 10;
+  const auto& record = database.sessions()[slot];
+  const int64_t left_ms = record.deadline - database.time();
+  const bool is_busy =
+      ServerDurationMs(record.renewal_ms()) - left_ms < KeepAliveCollector::kPauseMs;
+  return is_busy ? std::min(left_ms, kBriefPauseMs * KeepAliveCollector::kTimeLeftPerPause)
+                 : left_ms;
 }
 
 // Keeps the pings of waiters at 2,000 a second, for up to 10,000 sessions.

@@ -96,6 +96,15 @@ void SnapshotSender::ProtectWhatIsNeeded() {
   });
   files.being_sent.clear();
   files.needed_after.reset();
+  if (context_.disk_space.is_low()) {
+    // A node that refuses clients writes too little to reach its next snapshot, so it makes up for
+    // a postponed compaction now.
+    const std::vector<raft::SnapshotId>& kept = files.kept();
+    if (kept.size() > 1 && kept[kept.size() - 2].base.index >= raft.first_index()) {
+      files.OnFinished(kept, *context_.raft);
+    }
+    return;
+  }
   if (!MayLogGrow()) return;
   const auto need = [&files](raft::Index after) {
     files.needed_after = std::min(after, files.needed_after.value_or(after));

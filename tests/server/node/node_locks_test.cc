@@ -327,6 +327,8 @@ TEST_F(Locks, OnlyASessionWithTimeToSpareWaitsForAWholePause) {
   const auto renew = [&] {
     client.Call<pb::KeepAliveReply>(Opcode::kKeepAlive, KeepAliveOf(session));
   };
+  EXPECT_LE(ms_of(renew), 10) << "a caller that renews before each acquire";
+  env->RunFor(200);
   EXPECT_EQ(ms_of(renew), KeepAliveCollector::kPauseMs);
   EXPECT_EQ(ms_of([&] { client.Attach(session); }), 0) << "also the renewal of an HTTP lease";
   env->RunFor(9'700);
