@@ -156,7 +156,7 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
   void OnSession(const SessionCore& session) {
     if (!terms_.may_change_cluster) terms_.cluster = session.validity()->cluster_id;
     if (std::exchange(terms_.starts_when_open, false)) StartLimit();
-    if (open_kind_ == client::OpenKind::kAfterUnanswered) open_kind_ = client::OpenKind::kPlain;
+    open_kind_ = client::OpenKind::kPlain;  // Later opens are repeated, each with a new nonce.
   }
 
   // The open decides how the wait continues, so a result that comes before it is put aside.

@@ -153,7 +153,8 @@ async function acquire(cluster, {wait_ms = 0, ...request}, cancel) {
     let grant;
     try {
       grant = await awaitGrant(cluster, body, limit, cancel);
-      const isFresh = !("confirm_within_ms" in body) && grant.age() < grant.ttl_ms / 4; // No renewal is due yet.
+      // No renewal is due yet. Without one, the wait would count against a maximum hold time.
+      const isFresh = !("confirm_within_ms" in body) && grant.ttl_ms >= ttl_ms && grant.age() < ttl_ms / 4;
       if (isFresh && !cancel?.aborted) return grant;
       const renewal = await call(cluster, "leases/renew", {lease: grant.lease}, limit(), cancel);
       if (renewal.age() < USABLE * renewal.ttl_ms) return {...grant, ...renewal};

@@ -53,7 +53,10 @@ void AcquireExchange::Begin() {
     lease_.nonce = DeriveNonce(link().principal.value_or(std::string(kAnonymous)), request_);
   }
   pb::OpenSessionRequest open = StartOver();
-  if (link().cluster.open_index != 0) {
+  // An open without a reply may still take the lock. That must not delay the lock further.
+  const bool has_delay =
+      request_.acquire.at_least_ms() != 0 || request_.acquire.lock_delay_ms() != 0;
+  if (link().cluster.open_index != 0 && !has_delay) {
     open.set_open_index(link().cluster.open_index);
     *open.mutable_acquire() = request_.acquire;
     has_acquired_ = true;

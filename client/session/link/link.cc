@@ -137,7 +137,8 @@ void Link::OnBytes(LocalTime now, LinkId link, absl::string_view bytes) {
   SetRoundTrip(std::max(context_.round_trip_ns, std::min(found->hello_ns, kRoundTripNsMax)));
   OnHello(now, found->hello);
   if (open_kind_ == OpenKind::kWithAcquire && context_.session_id.is_zero()) {
-    open_index_ = found->hello.open_index;
+    // Without a leader the open fails, and its acquire would count as unanswered.
+    open_index_ = found->hello.leader.is_zero() ? 0 : found->hello.open_index;
   }
   if (!awaits_first_acquire()) SendOpenOrAttach(now);
 }
