@@ -34,6 +34,10 @@ class Commits(ApiTest):
         self.assertEqual(self.commits(lambda _: self.expect(self.follower.acquire(name="a0"), "409 busy")), 1)
         self.assertEqual(self.commits(lambda number: self.expect(self.follower.release(grants[number]), "200")), 1)
 
+    def test_an_open_carries_no_delay_because_it_may_commit_after_a_503(self) -> None:
+        for delay in ("at_least_ms", "lock_delay_ms"):
+            self.assertEqual(self.commits(lambda number: self.follower.hold(name=f"{delay}{number}", **{delay: 1000})), 2)
+
     def commits_in_node(self, statement: str) -> float:
         program = f"""
             import {{Client}} from "{PACKAGE.as_uri()}"; import {{createInterface}} from "node:readline";
@@ -53,8 +57,9 @@ class Commits(ApiTest):
     def test_a_cycle_in_node_takes_two_commits(self) -> None:
         self.assertEqual(self.commits_in_node('client.withLock("a", () => true)'), 2)
 
-    def test_once_in_node_takes_six_commits(self) -> None:
-        self.assertEqual(self.commits_in_node('client.once("a", () => {}, {period: number, keepMs: 600_000})'), 6)
+    def test_once_in_node_takes_seven_commits(self) -> None:
+        """The marker has an at-least, which an open never carries."""
+        self.assertEqual(self.commits_in_node('client.once("a", () => {}, {period: number, keepMs: 600_000})'), 7)
 
 
 unittest.main()

@@ -6,7 +6,7 @@ import socket
 import threading
 
 from lease_test import Relay
-from lockctl_runs import STEADY, LockctlTest, run_side_by_side
+from lockctl_runs import LockctlTest, run_side_by_side
 from lockd.core import wire
 from lockd.lock_pb2 import OpenSessionReply, OpenSessionRequest
 from nodes import TIMEOUT, eventually
@@ -60,29 +60,26 @@ class OpenTest(LockctlTest):
 
     def test_a_copy_after_the_end_of_its_session_takes_no_lock(self) -> None:
         relay = DelayingRelay(self)
-        self.start("lock", "a", relay.flag, "--timeout=30s", *STEADY, "--", "true").exits(0)
+        self.start("lock", "a", relay.flag, "--timeout=30s", "--", "true").exits(0)
         self.assertFalse(relay.deliver())
         self.assert_nothing_left()
 
     def test_a_copy_after_the_refusal_takes_no_lock(self) -> None:
         holder, relay = self.hold("a"), DelayingRelay(self)
-        self.start("lock", "a", relay.flag, "--timeout=30s", "--try", *STEADY, "--", "true").exits(124)
+        self.start("lock", "a", relay.flag, "--timeout=30s", "--try", "--", "true").exits(124)
         holder.close_input().exits(0)
         self.assertFalse(relay.deliver())
         self.assert_nothing_left()
 
-    def test_a_copy_takes_no_lock_after_the_wait_has_continued_in_another_session(self) -> None:
-        relay = DelayingRelay(self)
-        relay.drops_other_opens = True
-        run = self.start("lock", "a", relay.flag, "--wait=2m", *STEADY, "--", "true").expect("trying again")
-        relay.drops_other_opens = False
-        run.exits(0)
-        self.assertFalse(relay.deliver())
-        self.assert_nothing_left()
+    def test_an_open_has_no_acquire_if_its_late_grant_would_block_the_lock(self) -> None:
+        for flag in ("--wait=2m", "--ttl=10m", "--lock-delay=1m", "--at-least=1ms"):
+            relay = DelayingRelay(self)
+            self.start("lock", "a", relay.flag, flag, "--", "true").exits(0)
+            self.assertFalse(relay.has_struck.is_set(), flag)
 
     def test_a_signal_during_the_open_leaves_nothing(self) -> None:
         relay = DelayingRelay(self)
-        run = self.start("lock", "a", relay.flag, "--timeout=30s", *STEADY, "--", "sleep", "600")
+        run = self.start("lock", "a", relay.flag, "--timeout=30s", "--", "sleep", "600")
         self.assertTrue(relay.has_struck.wait(TIMEOUT))
         run.process.terminate()
         run.exits(128 + signal.SIGTERM)
@@ -97,7 +94,7 @@ class OpenTest(LockctlTest):
 
     def test_a_grant_whose_reply_is_lost_is_found_again(self) -> None:
         relay = Relay(self, wire.OPEN, is_executed=True)
-        self.start("lock", "a", relay.flag, "--timeout=30s", "--try", *STEADY, "--", "true").exits(0)
+        self.start("lock", "a", relay.flag, "--timeout=30s", "--try", "--", "true").exits(0)
         self.assertTrue(relay.has_struck.is_set())
         self.assert_nothing_left()
 

@@ -104,15 +104,13 @@ void Acquirer::Wait() {
       .is_poll = lock_.until_done,
       .on_setback = [this](const absl::Status& why) { return OnSetback(why); },
       .on_request = [this](const Session& session) { OnRequest(session); }};
-  // If lockctl gives an unanswered open up, its grant expires. That must not delay the lock further.
-  // A wait that outlasts its open would continue in a new session, behind its own grant.
-  const bool opens_once = !waits_since_.has_value() || lock_.acquire.wait == kTry;
-  if (opens_once && lock_.acquire.at_least.count() == 0 && lock_.acquire.lock_delay.count() == 0) {
+  // An unanswered open may still be granted. That grant must expire soon, and the wait must not
+  // continue behind it in a new session.
+  const bool expires_soon = lock_.acquire.at_least.count() == 0 &&
+                            lock_.acquire.lock_delay.count() == 0 &&
+                            (confirm_within_.count() > 0 || lock_.session.ttl <= kConfirmWithin);
+  if (expires_soon && (!waits_since_.has_value() || lock_.acquire.wait == kTry)) {
     terms.on_early_request = [this] { has_requested_early_ = true; };
-  }
-  // Nor may that grant last long.
-  if (confirm_within_.count() == 0 && lock_.session.ttl > kConfirmWithin) {
-    terms.on_early_request = nullptr;
   }
   is_request_pending_ = true;
   const auto start = [&](const auto& /*shared*/, boost::asio::cancellation_slot slot, auto done) {
