@@ -80,7 +80,9 @@ export async function once(client, name, job, options) {
     hasStarted = true;
     unusedLocks.delete(lock);
     try {
-      refuseGenerator(await job(lock, key));
+      const result = await job(lock, key);
+      refuseGenerator(result);
+      if (Array.isArray(result)) await Promise.allSettled(result).then(() => Promise.all(result));
     } catch (error) {
       const length = everyMs || Math.max(1, Math.floor(keep / KEEP_PERIODS));
       await markFailure(client, name, key, length).catch(() => {}); // Only operators read this marker.

@@ -198,6 +198,13 @@ class Package(SharedClusterTest):
             }
             assert(await client.once(name, () => {}, options));""")
 
+    def test_once_awaits_a_returned_array_of_promises(self) -> None:
+        self.run_program("""
+            const options = {period: "p", keepMs: 600_000}, {setTimeout: sleep} = await import("node:timers/promises");
+            const fail = async (ms) => { await sleep(ms); throw new RangeError(); };
+            await assert.rejects(client.once(name, () => [10, 20].map(fail), options), RangeError);
+            assert(await client.once(name, () => [sleep(10)], options));""")
+
     def test_a_signal_ends_a_term_and_a_campaign(self):
         self.run_program("""
             const end = new AbortController(), {signal} = end;

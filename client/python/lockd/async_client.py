@@ -95,7 +95,7 @@ class AsyncClient(BaseClient):
             return False
         due.check_start(lock)
         try:
-            lazy.check_result(job, await job(lock, due.key), is_blocking=False)
+            lazy.check_job(job, await job(lock, due.key), is_blocking=False)
         except (Exception, SystemExit) as error:
             due.log_exit(lock, error)
             with contextlib.suppress(LockdError, ValueError):  # Only operators read this marker. Its name can be too long.

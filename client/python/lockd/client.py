@@ -125,7 +125,7 @@ class Client(BaseClient):
             return False
         due.check_start(lock)
         try:
-            lazy.check_result(job, job(lock, due.key), is_blocking=True)
+            lazy.check_job(job, job(lock, due.key), is_blocking=True)
         except (Exception, SystemExit) as error:
             due.log_exit(lock, error)
             with contextlib.suppress(LockdError, ValueError):  # Only operators read this marker. Its name can be too long.

@@ -29,3 +29,13 @@ def check_result(function: object, result: object, is_blocking: bool) -> None:
         raise error(function, "a `with` block inside the generator")
     if isinstance(result, _LAZY_TYPES):
         raise error(function)
+
+
+def check_job(job: object, result: object, is_blocking: bool) -> None:
+    """Like `check_result`, but also raises if `result` is or lists a future that has not succeeded."""
+    check_result(job, result, is_blocking)
+    for each in result if isinstance(result, (list, tuple, set)) else [result]:
+        if hasattr(type(each), "add_done_callback"):  # This spares blocking programs the import of asyncio.
+            if not each.done():
+                raise error(job, "a job that waits for its futures")
+            each.result()

@@ -2,7 +2,7 @@
 import asyncio
 import sys
 import unittest
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
 
@@ -96,6 +96,14 @@ class BlockingTest(unittest.TestCase):
 
     def test_a_job_that_only_returns_a_coroutine_is_not_done(self):
         self.assertRaises(TypeError, self.once, lambda lock, period: asyncio.sleep(0))
+        self.assertTrue(self.once())
+
+    def test_a_job_that_returns_an_unfinished_or_failed_future_is_not_done(self):
+        future = Future()
+        self.assertRaises(TypeError, self.once, lambda lock, period: future)
+        self.assertRaises(TypeError, self.once, lambda lock, period: [future])
+        future.set_exception(OSError())
+        self.assertRaises(OSError, self.once, lambda lock, period: future)
         self.assertTrue(self.once())
 
     def test_a_job_that_exits_has_failed_and_that_is_logged(self) -> None:
