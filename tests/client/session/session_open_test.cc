@@ -101,6 +101,15 @@ TEST_F(OpenWithAcquire, AnOlderClusterGetsSeparateRequests) {
   ExpectSeparateAcquire(Start(), false);
 }
 
+// That open would fail, and nobody could tell whether it had taken the lock.
+TEST_F(OpenWithAcquire, ANodeWithoutALeaderGetsNoAcquire) {
+  acquire_ = Acquire("a", kWaitForever);
+  Connect();
+  Take<pb::ClientHello>();
+  Hello(1, /*leader_id=*/0);
+  ExpectSeparateAcquire(Take<pb::OpenSessionRequest>(), false);
+}
+
 TEST_F(OpenWithAcquire, AnOutdatedIndexLeadsToSeparateRequests) {
   Answer(Start(), 0, std::nullopt);
   ExpectSeparateAcquire(Take<pb::OpenSessionRequest>(), false);

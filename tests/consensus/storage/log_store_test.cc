@@ -411,6 +411,18 @@ TEST_F(LogTest, ALogThatHasShrunkGivesItsSpaceBack) {
   ReopenAndExpectAll();
 }
 
+TEST_F(LogTest, ALowDiskGetsTheSpaceOfRetiredSegments) {
+  Open();
+  for (uint64_t i = 1; i <= 200; ++i) Append(i, i, 1);
+  Write({.base = MakeBase(100, 1)});
+  Prepare();
+  const uint64_t before = opened_.store->bytes_on_disk();
+  Write({.hard_state = MakeHardState(2, 0, 100), .is_disk_low = true});
+  Prepare();
+  EXPECT_LE(opened_.store->bytes_on_disk(), before - 10 * options_.segment_bytes);
+  ReopenAndExpectAll();
+}
+
 // Six entries in each segment: [1..6] [7..12] [13..18] [19, 20]
 TEST_F(LogTest, ASegmentIsRecycledOnceTheBaseCoversItsLastEntryAndNotBefore) {
   for (uint64_t base = 4; base <= 20; ++base) {

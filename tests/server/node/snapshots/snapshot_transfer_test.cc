@@ -714,6 +714,18 @@ TEST_F(FarMember, HoldsNothingBackOnADiskThatIsNearlyFull) {
   EXPECT_GT(LogBaseOfLeader(), sent);
 }
 
+TEST_F(FarMember, HoldsNothingBackOnceTheReserveIsGone) {
+  FallBehindFarAway([](NodeOptions& options) { options.disk_reserve_bytes = 1024; });
+  const raft::Index sent = Stall();
+  for (int i = 0; i < 3; ++i) KeepLeaderBusy();
+  ASSERT_EQ(LogBaseOfLeader(), sent);
+  const uint64_t taken = env().node(leader_).snapshots_taken();
+  for (int id = 1; id <= 3; ++id) env().node(id).OnFreeBytes(0);
+  env().RunFor(200);
+  EXPECT_GT(LogBaseOfLeader(), sent);
+  EXPECT_EQ(env().node(leader_).snapshots_taken(), taken);
+}
+
 TEST_F(FarMember, HoldsNothingBackWhileItIsAway) {
   FallBehindFarAway();
   for (int i = 0; i < 4; ++i) {
