@@ -506,9 +506,12 @@ void SimSimpleClient::OnReleased(const pb::ReleaseReply& reply) {
 
 void SimSimpleClient::OnClosed(const pb::CloseSessionReply& reply) {
   if (step_ == Step::kReleasing) {
-    options_.listener->OnReleaseEnded(
-        *this, lock_, token_,
-        reply.was_lost() ? client::ReleaseStatus::kNotHeld : client::ReleaseStatus::kReleased);
+    // Ending the session spends a clean-up budget of one unit, so a later entry frees the lock.
+    const client::ReleaseStatus closed = options_.swarm.cleanup_holds_max > 1
+                                             ? client::ReleaseStatus::kReleased
+                                             : client::ReleaseStatus::kUnavailable;
+    options_.listener->OnReleaseEnded(*this, lock_, token_,
+                                      reply.was_lost() ? client::ReleaseStatus::kNotHeld : closed);
     options_.listener->OnSessionGivenUp(session_);
   }
   EndSession();
