@@ -11,7 +11,7 @@ lockd_library(lockd_policy_file SOURCES config/policy_file.cc DEPS lockd_base)
 target_link_libraries(lockd_policy_file PRIVATE tomlplusplus::tomlplusplus)
 lockd_library(lockd_help SOURCES config/help_text.cc DEPS absl::str_format absl::strings CLI11::CLI11)
 lockd_library(lockd_config
-  SOURCES config/certificates_command.cc config/config.cc config/config_file.cc config/doubtful_settings.cc config/flags.cc config/knobs.cc
+  SOURCES config/config.cc config/config_file.cc config/doubtful_settings.cc config/flags.cc config/knobs.cc
   DEPS lockd_base lockd_help lockd_policy_file lockd_state lockd_tls absl::str_format CLI11::CLI11)
 target_compile_definitions(lockd_config PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
 lockd_library(lockd_certificates
