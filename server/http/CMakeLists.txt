@@ -23,7 +23,7 @@ else()
 endif()
 
 lockd_library(lockd_http
-  SOURCES allowed_hosts.cc capacity.cc channel.cc connection.cc folder_merge.cc http_port.cc lock_reads.cc
+  SOURCES allowed_hosts.cc capacity.cc channel.cc http_port.cc lock_reads.cc
     metrics_text.cc page_files.cc node_querier.cc router.cc samples.cc site.cc ui_data.cc
   DEPS lockd_http_syntax lockd_net lockd_view absl::str_format absl::time)
 target_sources(lockd_http PRIVATE ${embedded_page})

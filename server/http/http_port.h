@@ -11,6 +11,7 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -18,12 +19,20 @@
 
 #include "absl/status/status.h"
 #include "protocol/base/text.h"
-#include "server/http/connection.h"
+#include "protocol/tls/tls_context.h"
+#include "server/http/capacity.h"
 #include "server/http/node_querier.h"
 #include "server/http/site.h"
 #include "server/net/listener.h"
 
 namespace lockd::http {
+
+struct ConnectionBounds {
+  uint32_t request_bytes_max = 16 * 1024;
+  // The time that a client has to send a request, counted from the start of the connection or the
+  // end of the previous response. The client has the same time again to receive the response.
+  std::chrono::milliseconds timeout{30'000};
+};
 
 struct HttpPortOptions {
   size_t connections_max = 64;

@@ -6,9 +6,11 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <iterator>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -22,7 +24,6 @@
 #include "protocol/view/event_json.h"
 #include "protocol/view/lock_json.h"
 #include "protocol/view/record_wire.h"
-#include "server/http/folder_merge.h"
 #include "server/http/replies.h"
 
 namespace lockd::http {
@@ -51,22 +52,6 @@ Response DataResponse(Json json, int64_t age_ms) {
   json["now"] = NowMs<std::chrono::system_clock>();
   json["age_ms"] = NumberOrNull(age_ms >= 0, age_ms);
   return JsonResponse(json);
-}
-
-Json FolderToJson(const FolderMerge& folder, bool is_complete) {
-  Json entries = Json::array();
-  for (const auto& [name, entry] : folder.entries()) {
-    entries.push_back(
-        {{"name", EscapeName(name)},
-         {"locks", entry.locks()},
-         {"waiters", entry.waiters()},
-         {"lock", entry.has_lock() ? ToJson(ToRecord(entry.lock(), pb::Stamp(), Age())) : Json()}});
-  }
-  return {{"entries", std::move(entries)},
-          {"has_more", folder.has_more()},
-          {"locks", folder.locks()},
-          {"waiters", folder.waiters()},
-          {"is_complete", is_complete}};
 }
 
 Json UiSessionToJson(const pb::SessionRecord& session) {
@@ -131,7 +116,7 @@ Samples::Reading ReadingOf(const pb::StatusReply& status, const node::Diagnostic
 
 }  // namespace
 
-// Coroutine frames contain the next two types, so g++ warns if they have internal linkage.
+// Coroutine frames contain the next three types, so g++ warns if they have internal linkage.
 
 // Ends a scan that takes too many queries or too long.
 class ScanLimit {
@@ -144,6 +129,58 @@ class ScanLimit {
  private:
   int queries_ = 0;
   std::chrono::steady_clock::time_point deadline_ = std::chrono::steady_clock::now() + kScanTimeMax;
+};
+
+// Combines the replies to a ListLocks request with `as_folder`. Each reply has the smallest names
+// of one part of the lock table. The result has the smallest names of all parts.
+class FolderMerge {
+ public:
+  void Add(const pb::FolderPage& part) {
+    locks_ += part.locks();
+    waiters_ += part.waiters();
+    for (const pb::FolderEntry& entry : part.entries()) {
+      if (last_name_ && entry.name() > *last_name_) break;
+      const auto [known, is_new] = entries_.try_emplace(entry.name(), entry);
+      if (is_new) continue;
+      known->second.set_locks(known->second.locks() + entry.locks());
+      known->second.set_waiters(known->second.waiters() + entry.waiters());
+    }
+    if (part.has_more() && !part.entries().empty()) CutAfter(part.entries().rbegin()->name());
+    if (entries_.size() > kFolderEntriesMax) {
+      CutAfter(std::next(entries_.begin(), kFolderEntriesMax - 1)->first);
+    }
+  }
+
+  [[nodiscard]] Json ToJson(bool is_complete) const {
+    Json entries = Json::array();
+    for (const auto& [name, entry] : entries_) {
+      entries.push_back(
+          {{"name", EscapeName(name)},
+           {"locks", entry.locks()},
+           {"waiters", entry.waiters()},
+           {"lock", entry.has_lock() ? lockd::ToJson(ToRecord(entry.lock(), pb::Stamp(), Age()))
+                                     : Json()}});
+    }
+    return {{"entries", std::move(entries)},
+            {"has_more", last_name_.has_value()},
+            {"locks", locks_},
+            {"waiters", waiters_},
+            {"is_complete", is_complete}};
+  }
+
+ private:
+  void CutAfter(const std::string& name) {
+    if (!last_name_ || name < *last_name_) last_name_ = name;
+    entries_.erase(entries_.upper_bound(*last_name_), entries_.end());
+  }
+
+  // At most kFolderEntriesMax entries. No name before the last one is missing.
+  std::map<std::string, pb::FolderEntry> entries_;
+  // Names after this one were left out somewhere, so their counts would be wrong.
+  std::optional<std::string> last_name_;
+  // These count all pages of the folder.
+  uint64_t locks_ = 0;
+  uint64_t waiters_ = 0;
 };
 
 // Collects the matching sessions with the smallest ids after `route.cursor`.
@@ -203,7 +240,7 @@ asio::awaitable<Response> UiData::Folder(Asker asker, Route route) {
     folder.Add(reply->folder());
     request.set_cursor(reply->next_cursor());
     if (request.cursor() == 0 || limit.IsReached()) {
-      co_return DataResponse(FolderToJson(folder, request.cursor() == 0), reply->age_ms());
+      co_return DataResponse(folder.ToJson(request.cursor() == 0), reply->age_ms());
     }
   }
 }
