@@ -2,17 +2,107 @@
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
+#include <cstddef>
 #include <ctime>
+#include <set>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "absl/time/time.h"
+#include "protocol/base/text.h"
 
 namespace lockd::net {
 
 namespace asio = boost::asio;
 
+namespace {
+
+std::string DateOf(int64_t seconds) {
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(seconds),
+                          absl::UTCTimeZone());
+}
+
+void SetExpiry(const tls::Validity& validity, int64_t now, absl::string_view what,
+               absl::string_view file, ProblemId expiring, ProblemId expired, Problems* problems) {
+  problems->Clear(expiring);
+  problems->Clear(expired);
+  if (now >= validity.end) {
+    problems->Set(expired, absl::StrCat(what, file, " expired at ", DateOf(validity.end),
+                                        ", so new connections fail; renew it"));
+  } else if (validity.IsDueForRenewal(now)) {
+    problems->Set(expiring,
+                  absl::StrCat(what, file, " expires at ", DateOf(validity.end), "; renew it"));
+  }
+}
+
+// Sets or clears each problem about expiry and revocation. `now` is in seconds since the epoch.
+void SetTlsProblems(const tls::NodeFiles& in_use, const tls::TlsFiles& files, int64_t now,
+                    Problems* problems) {
+  SetExpiry(in_use.certificate, now, "the certificate in ", files.certificate,
+            "certificate_expiring", "certificate_expired", problems);
+  SetExpiry(in_use.authority, now, "the CA certificate in ", files.authority, "authority_expiring",
+            "authority_expired", problems);
+  problems->Set("certificate_revoked",
+                in_use.is_revoked ? absl::StrCat("the certificate in ", files.certificate,
+                                                 " is revoked by ", files.crl, "; replace it")
+                                  : "");
+  const int64_t due = in_use.revocations->next_update();
+  problems->Set("revocation_list_expired",
+                now >= due ? absl::StrCat("a revocation list in ", files.crl, " expired at ",
+                                          DateOf(due), "; it still applies, but fetch a new one")
+                           : "");
+}
+
+}  // namespace
+
+// Notices the clients whose certificates are about to expire. Only a handshake shows which
+// certificate a client has now. Behind an open connection, its files may have been renewed long ago.
+//
+// Threading: any.
+class TlsIdentity::ExpiringClients {
+ public:
+  void OnHandshake(const std::string& name, const tls::Validity& validity, int64_t now) {
+    if (!validity.IsDueForRenewal(now)) return;
+    std::string warning = absl::StrCat("the certificate of client ", EscapeName(name),
+                                       " expires at ", DateOf(validity.end), "; renew it");
+    const MutexLock lock(&mutex_);
+    ++handshakes_;
+    if (const int64_t hour = now / 3'600; std::exchange(hour_, hour) != hour) warned_.clear();
+    if (warned_.size() < kWarningsPerHourMax && warned_.insert(warning).second) {
+      pending_.push_back(std::move(warning));
+    }
+  }
+
+  // Returns the number of handshakes with a certificate that was due for renewal.
+  [[nodiscard]] uint64_t handshakes() const {
+    const MutexLock lock(&mutex_);
+    return handshakes_;
+  }
+
+  // Returns the new warnings. Each occurs once in an hour of the clock.
+  [[nodiscard]] std::vector<std::string> TakeWarnings() {
+    const MutexLock lock(&mutex_);
+    return std::exchange(pending_, {});
+  }
+
+ private:
+  static constexpr size_t kWarningsPerHourMax = 100;
+
+  mutable Mutex mutex_;
+  uint64_t handshakes_ ABSL_GUARDED_BY(mutex_) = 0;
+  int64_t hour_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::set<std::string> warned_ ABSL_GUARDED_BY(mutex_);  // in that hour
+  std::vector<std::string> pending_ ABSL_GUARDED_BY(mutex_);
+};
+
 TlsIdentity::TlsIdentity(asio::io_context* io, TlsSettings settings, OnNote on_note)
-    : io_(io), settings_(std::move(settings)), on_note_(std::move(on_note)), timer_(*io) {
+    : io_(io),
+      expiring_clients_(std::make_shared<ExpiringClients>()),
+      settings_(std::move(settings)),
+      on_note_(std::move(on_note)),
+      timer_(*io) {
   settings_.node.on_client = [clients = expiring_clients_](const std::string& name,
                                                            const tls::Validity& validity) {
     clients->OnHandshake(name, validity, std::time(nullptr));

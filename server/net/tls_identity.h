@@ -25,7 +25,6 @@
 #include "protocol/problems.h"
 #include "protocol/tls/node_files.h"
 #include "protocol/tls/tls_context.h"
-#include "server/net/tls_problems.h"
 #include "server/node/types.h"
 
 namespace lockd::net {
@@ -70,6 +69,8 @@ class TlsIdentity {
   }
 
  private:
+  class ExpiringClients;
+
   // Runs on the reader thread. Returns the files to use from now on, or null if they have just
   // changed and must be read again.
   std::shared_ptr<const tls::NodeFiles> Read();
@@ -88,7 +89,7 @@ class TlsIdentity {
 
   boost::asio::io_context* const io_;
   // Shared with the contexts, which may outlive this object.
-  const std::shared_ptr<ExpiringClients> expiring_clients_ = std::make_shared<ExpiringClients>();
+  const std::shared_ptr<ExpiringClients> expiring_clients_;
   TlsSettings settings_;  // constant after the constructor
   const OnNote on_note_;
   std::function<void()> on_trust_changed_;
