@@ -25,7 +25,6 @@
 #include "server/node/peers/dial_policy.h"
 #include "server/recovery/rejoin.h"
 #include "server/start_checks.h"
-#include "server/start_retry.h"
 
 namespace lockd {
 namespace {

@@ -27,7 +27,7 @@
 #include "server/net/node_runner.h"
 #include "server/origin_file.h"
 #include "server/service_manager.h"
-#include "server/waiting_port.h"
+#include "server/start_retry.h"
 
 namespace lockd {
 

@@ -12,10 +12,14 @@
 #ifndef LOCKD_SERVER_START_RETRY_H_
 #define LOCKD_SERVER_START_RETRY_H_
 
+#include <boost/asio/io_context.hpp>
 #include <chrono>
+#include <thread>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "protocol/base/text.h"
+#include "server/http/http_port.h"
 
 namespace lockd {
 
@@ -24,6 +28,24 @@ namespace lockd {
 // Cancelled if SIGINT or SIGTERM arrives meanwhile.
 [[nodiscard]] absl::Status RetryWhileNotReady(std::chrono::milliseconds timeout,
                                               absl::FunctionRef<absl::Status()> attempt);
+
+// Serves the HTTP port between the attempts, on threads of its own. Liveness checks succeed, so that
+// a container is not restarted for a late certificate. /health and all other data return 503.
+class WaitingPort {
+ public:
+  explicit WaitingPort(const HostPort& address);
+  ~WaitingPort();
+  WaitingPort(const WaitingPort&) = delete;
+  WaitingPort& operator=(const WaitingPort&) = delete;
+
+  // Returns false if the address could not be bound.
+  [[nodiscard]] bool is_open() const { return thread_.joinable(); }
+
+ private:
+  boost::asio::io_context loop_{1};  // replaces the node's loop, which must not run yet
+  http::HttpPort port_;
+  std::thread thread_;
+};
 
 }  // namespace lockd
 
