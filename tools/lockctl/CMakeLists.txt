@@ -7,8 +7,8 @@ lockd_library(lockd_lockctl
     commands/doubtful_names.cc commands/once_command.cc commands/token_floor_command.cc commands/usage_command.cc
     commands/jobs_command.cc
     lease/acquire_run.cc lease/lease_command.cc lease/lease_file.cc lease/lease_view.cc
-    lock/acquirer.cc lock/boot_alarm.cc lock/child.cc lock/command_environment.cc lock/descriptors.cc lock/guard.cc
-    lock/holds_around.cc lock/job.cc lock/job_control.cc lock/lock_run.cc lock/messages.cc lock/nested_wait.cc
+    lock/acquirer.cc lock/boot_alarm.cc lock/child.cc lock/guard.cc
+    lock/holds_around.cc lock/job.cc lock/job_control.cc lock/lock_run.cc lock/messages.cc
     lock/descendants.cc lock/releaser.cc lock/signal_witness.cc lock/signals.cc lock/stop_advice.cc lock/supervisor.cc
     lock/freezer.cc lock/wait_report.cc
     snapshot/backup_rotation.cc snapshot/backup_stream.cc snapshot/snapshot_answer.cc snapshot/snapshot_command.cc

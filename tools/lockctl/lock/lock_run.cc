@@ -2,10 +2,13 @@
 
 #include <unistd.h>
 
+#include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <cerrno>
 #include <chrono>
 #include <csignal>
+#include <cstddef>
 #include <cstdint>
 #include <iostream>
 #include <memory>
@@ -15,14 +18,15 @@
 #include <vector>
 
 #include <lockd/client.h>
+#include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "client/calls/abandon_session.h"
 #include "client/calls/client_shared.h"
 #include "client/net/pause.h"
 #include "protocol/base/exit_status.h"
+#include "protocol/base/system.h"
 #include "protocol/base/text.h"
 #include "tools/lockctl/lock/acquirer.h"
-#include "tools/lockctl/lock/descriptors.h"
 #include "tools/lockctl/lock/hold.h"
 #include "tools/lockctl/lock/interrupt.h"
 #include "tools/lockctl/lock/job.h"
@@ -38,6 +42,28 @@ namespace {
 
 // Unless --grace is given, the lock of a killed lockctl passes on this long after its job's death.
 constexpr std::chrono::seconds kGraceAfterDeath{5};
+// The event loop needs 3, the signals and the alarm 2, the connection 1, and running a command 3.
+constexpr size_t kDescriptorsNeeded = 9;
+
+// Checks that lockctl can open enough files. Other threads must not open any meanwhile.
+absl::Status CheckDescriptors() {
+  std::array<int, kDescriptorsNeeded> opened{};
+  size_t count = 0;
+  int error = 0;
+  while (count < opened.size() && error == 0) {
+    const int descriptor = sys::OpenPlaceholder();
+    if (descriptor < 0) {
+      error = errno;
+    } else {
+      opened[count++] = descriptor;
+    }
+  }
+  for (size_t i = 0; i < count; ++i) close(opened[i]);
+  if (error == 0) return absl::OkStatus();
+  return absl::ErrnoToStatus(
+      error, absl::StrCat("lockctl needs ", kDescriptorsNeeded, " more open files, but gets only ",
+                          count, "; raise the limit (ulimit -n is ", sysconf(_SC_OPEN_MAX), ")"));
+}
 
 // LockRun moves through the phases of one run, and routes each signal to the current phase.
 //

@@ -174,9 +174,34 @@ std::vector<const HoldRecord*> WaitReport::BlockersOf(const LockRecord& lock) co
   return BlockingHolders(lock, {claim.mode, claim.permits, claim.of});
 }
 
-NestedWait WaitReport::NestedWaitAt(const LockRecord& lock) const {
-  const Claim& claim = claims_[at_];
-  return FindNestedWait(lock, session_, {claim.mode, claim.permits, claim.of}, sessions_around_);
+WaitReport::NestedWait WaitReport::NestedWaitAt(const LockRecord& lock) const {
+  // Only the holds of enclosing lockctl processes matter, because all others end sooner or later.
+  LockRecord lasting;
+  for (const HoldRecord& hold : lock.holders) {
+    if (!hold.is_closed && sessions_around_.contains(hold.session_id))
+      lasting.holders.push_back(hold);
+  }
+  if (!BlockersOf(lasting).empty()) return NestedWait::kDirect;
+
+  std::vector<LockMode> stuck_modes;  // of the earlier requests that cannot be granted
+  const auto is_behind_stuck_request = [&stuck_modes](LockMode mode) {
+    return std::any_of(stuck_modes.begin(), stuck_modes.end(), [mode](LockMode earlier) {
+      return !AreCompatible(earlier, mode) || mode == LockMode::kPermits;
+    });
+  };
+  bool is_queued = lock.waiters > lock.queue.size();  // It may be beyond the part that is shown.
+  for (const WaiterRecord& waiter : lock.queue) {
+    if (waiter.session_id == session_) {
+      is_queued = true;
+      break;
+    }
+    if (is_behind_stuck_request(waiter.mode) ||
+        !BlockingHolders(lasting, {waiter.mode, waiter.permits, waiter.of}).empty()) {
+      stuck_modes.push_back(waiter.mode);
+    }
+  }
+  return is_queued && is_behind_stuck_request(claims_[at_].mode) ? NestedWait::kBehindWaiter
+                                                                 : NestedWait::kNone;
 }
 
 std::string WaitReport::HolderOf(const LockRecord& lock) const {

@@ -19,7 +19,7 @@
 
 #include <lockd/client.h>
 #include <lockd/lock_request.h>
-#include "tools/lockctl/lock/nested_wait.h"
+#include "protocol/view/records.h"
 
 namespace lockd::lockctl {
 
@@ -41,6 +41,12 @@ class WaitReport {
   void Describe(Description done);
 
  private:
+  enum class NestedWait : uint8_t {
+    kNone,
+    kDirect,        // An enclosing hold blocks the request.
+    kBehindWaiter,  // An enclosing hold blocks an earlier request, which this one may not pass.
+  };
+
   void AskLater();
   void Ask();
   [[nodiscard]] ReadOptions OptionsOfRead() const;
@@ -52,6 +58,9 @@ class WaitReport {
   // Returns true if this request has reserved `lock` and is waiting for another name.
   [[nodiscard]] bool IsReserved(const LockRecord& lock) const;
   [[nodiscard]] std::vector<const HoldRecord*> BlockersOf(const LockRecord& lock) const;
+  // Returns how an enclosing lockctl blocks this request. That one keeps its lock until its command
+  // ends, so neither of them can make progress. The cluster reports such cycles too, but not those
+  // that involve permits, and only at the first name of a request.
   [[nodiscard]] NestedWait NestedWaitAt(const LockRecord& lock) const;
   [[nodiscard]] std::string HolderOf(const LockRecord& lock) const;
 
