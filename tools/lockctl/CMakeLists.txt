@@ -13,8 +13,8 @@ lockd_library(lockd_lockctl
     lock/freezer.cc lock/wait_report.cc
     snapshot/backup_rotation.cc snapshot/backup_stream.cc snapshot/snapshot_answer.cc snapshot/snapshot_command.cc
     view/lock_list.cc view/lock_view.cc view/render.cc view/start_line.cc view/table.cc view/top_view.cc
-    view/policy_review.cc view/unlock_view.cc view/usage_view.cc
-    watch/event_stream.cc watch/event_view.cc watch/leader_changes.cc watch/watch_command.cc
+    view/policy_review.cc view/unlock_view.cc
+    watch/event_view.cc watch/leader_changes.cc watch/watch_command.cc
   DEPS lockd_cli lockd_policy_file lockd_snapshot_file absl::cleanup absl::time nlohmann_json::nlohmann_json)
 target_compile_definitions(lockd_lockctl PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
 lockd_seldom_run(lockd_lockctl)
