@@ -29,8 +29,8 @@ namespace lockd {
 [[nodiscard]] absl::Status RetryWhileNotReady(std::chrono::milliseconds timeout,
                                               absl::FunctionRef<absl::Status()> attempt);
 
-// Serves the HTTP port between the attempts, on threads of its own. Liveness checks succeed, so that
-// a container is not restarted for a late certificate. /health and all other data return 503.
+// Serves the HTTP port between the attempts, on threads of its own. Liveness checks succeed, so
+// that a container is not restarted for a late certificate. /health and all other data return 503.
 class WaitingPort {
  public:
   explicit WaitingPort(const HostPort& address);

@@ -58,7 +58,7 @@ void SetTlsProblems(const tls::NodeFiles& in_use, const tls::TlsFiles& files, in
 }  // namespace
 
 // Notices the clients whose certificates are about to expire. Only a handshake shows which
-// certificate a client has now. Behind an open connection, its files may have been renewed long ago.
+// certificate a client has now. Behind an open connection, it may have been renewed long ago.
 //
 // Threading: any.
 class TlsIdentity::ExpiringClients {

@@ -178,8 +178,9 @@ WaitReport::NestedWait WaitReport::NestedWaitAt(const LockRecord& lock) const {
   // Only the holds of enclosing lockctl processes matter, because all others end sooner or later.
   LockRecord lasting;
   for (const HoldRecord& hold : lock.holders) {
-    if (!hold.is_closed && sessions_around_.contains(hold.session_id))
+    if (!hold.is_closed && sessions_around_.contains(hold.session_id)) {
       lasting.holders.push_back(hold);
+    }
   }
   if (!BlockersOf(lasting).empty()) return NestedWait::kDirect;
 

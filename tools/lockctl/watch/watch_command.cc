@@ -212,7 +212,7 @@ class EventStream {
   int exit_status_ = kExitOk;
 };
 
-// FollowEvents prints lock events until it is stopped.
+// Prints lock events until it is stopped.
 //
 // Lines are not buffered. Ctrl-C, SIGTERM and a closed pipe end the stream with status 0. If the
 // cluster is unavailable at the start, FollowEvents fails. If it becomes unavailable later, each
