@@ -11,6 +11,9 @@ if(LOCKD_BUILD_PROGRAMS)
   add_subdirectory(consensus)
   add_subdirectory(server)
   add_subdirectory(tools)
+  if(EXISTS ${PROJECT_SOURCE_DIR}/tests/bench)  # `lockbench compare` needs no GoogleTest
+    add_subdirectory(tests/bench/compare EXCLUDE_FROM_ALL)
+  endif()
 else()  # lockd::testing has nodes in it
   add_subdirectory(consensus/raft EXCLUDE_FROM_ALL)
   add_subdirectory(server/state EXCLUDE_FROM_ALL)

@@ -76,8 +76,8 @@ analyze() {
   tools/install_packages ci
   with_huge_pages tools/dev/lint --analyzer --only "$1"
 }
-job_analyzer() { analyze '(?!tests/)'; }
-job_analyzer_tests() { analyze 'tests/(?!client/)'; }
+job_analyzer() { analyze '(?!tests/)|tests/bench/'; }
+job_analyzer_tests() { analyze 'tests/(?!bench/|client/)'; }
 job_analyzer_client_tests() { analyze tests/client/; }
 
 job_workflow() {
@@ -188,10 +188,10 @@ job_compare() {
   local group
   for group in compare valkey postgresql go java; do tools/install_packages "$group"; done
   build_programs lockbench-compare
-  tests/tools/lockbench/compare/resume.sh build/release/bin
-  tests/tools/lockbench/compare/profiles.sh build/release/bin
-  tests/tools/lockbench/compare/figures.sh build/release/bin
-  tools/lockbench/languages/compare.py build/release/bin --rounds=1 --waiters=500 --java-warmup=1
+  tests/bench/compare/tests/resume.sh build/release/bin
+  tests/bench/compare/tests/profiles.sh build/release/bin
+  tests/bench/compare/tests/figures.sh build/release/bin
+  tests/bench/languages/compare.py build/release/bin --rounds=1 --waiters=500 --java-warmup=1
 }
 
 # Prints how soon lockd and etcd grant again with slow disks, slow links or a starved leader, and how fast
@@ -199,8 +199,8 @@ job_compare() {
 job_failover() {
   tools/install_packages compare
   build_programs
-  unshare --net tools/lockbench/failover/measure.py build/release/bin
-  unshare --net tools/lockbench/failover/far_member.py build/release/bin
+  unshare --net tests/bench/failover/measure.py build/release/bin
+  unshare --net tests/bench/failover/far_member.py build/release/bin
 }
 
 # Progress during faults that do not heal, and no loss from a single fault.
@@ -222,7 +222,7 @@ job_crowd() {
 # Holders keep their leases while the HTTP API is overloaded.
 job_overload() {
   build release lockd lockctl
-  tools/lockbench/languages/overload.py build/release/bin
+  tests/bench/languages/overload.py build/release/bin
 }
 
 job_manifests() {

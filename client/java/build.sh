@@ -43,7 +43,7 @@ compile classes "$protobuf" -Xdoclint:all/protected "${sources[@]}"
 jar "${short[@]/#/-J}" --create --file "$out/lockd-client.jar" \
   --manifest <(echo "Automatic-Module-Name: lockd") -C "$out/classes" .
 [[ $PWD != "$here" ]] || exit 0
-compile tools "$out/lockd-client.jar" client/java/benchmarks/*.java tests/conformance/adapters/*.java tests/once/*.java
+compile tools "$out/lockd-client.jar" tests/bench/languages/*.java tests/conformance/adapters/*.java tests/once/*.java
 jar "${short[@]/#/-J}" --create --file "$out/tools.jar" \
   --manifest <(echo "Class-Path: lockd-client.jar $protobuf") -C "$out/tools" .
 [[ $mode ]] || exit 0

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Measures lockd beside etcd, ZooKeeper, Redis, Valkey and PostgreSQL, and writes the results into the manual.
 
-    tools/lockbench/figures.py             installs, builds, measures and writes; run it on an idle machine
-    tools/lockbench/figures.py --render    writes the pages again from the saved results
+    tests/bench/figures.py             installs, builds, measures and writes; run it on an idle machine
+    tests/bench/figures.py --render    writes the pages again from the saved results
 
 It writes docs/reference/figures.svg, and replaces the text between <!-- figures: NAME --> and <!-- end --> in
 docs/reference/figures.md and README.md. If it is interrupted, the same command resumes. To measure again, remove the
@@ -70,7 +70,7 @@ def measure(programs: Path, out: Path, options: argparse.Namespace) -> None:
             break
     run.check_returncode()
     others = {
-        "python.json": ["client/python/benchmarks/compare_redis.py", str(programs), "--nodes=3", "--json", f"--folder={out}", *length],
+        "python.json": ["tests/bench/languages/compare_redis.py", str(programs), "--nodes=3", "--json", f"--folder={out}", *length],
         "unit-costs.md": ["tests/costs/unit_costs.py"],
     }
     for name, command in others.items():

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: tools/static/speed.sh [FLAG of lockbench compare]...
+# usage: tests/bench/static_speed.sh [FLAG of lockbench compare]...
 # Compares the speed of the static lockd in build/dist with that of the dynamic one in build/release/bin, or in LOCKD_BIN.
 # Build both from the same commit first:
 #   tools/release x86_64 && cmake --build --preset release --target lockd lockbench-compare

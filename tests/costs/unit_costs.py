@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Prints the CPU time that the leader and a follower spend on one operation. LOCKD_BIN must name a release build.
 
-It checks no budget. tools/lockbench/figures.py puts its table into docs/reference/figures.md.
+It checks no budget. tests/bench/figures.py puts its table into docs/reference/figures.md.
 """
 import contextlib
 import json

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from nodes import Cluster, eventually
 
-sys.path.append(str(Path(__file__).parents[2] / "tools/lockbench/failover"))
+sys.path.append(str(Path(__file__).parents[2] / "tests/bench/failover"))
 from slowness import SlowLinks, require_own_network, slow_syncs, starved
 
 SMALL = "--segment-bytes=1MiB"

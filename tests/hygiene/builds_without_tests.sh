@@ -12,7 +12,7 @@ cmake --preset "$(basename "$with")" -B "$without/build" -DCMAKE_DISABLE_FIND_PA
   -DCMAKE_DISABLE_FIND_PACKAGE_benchmark=ON >"$without/log" || { cat "$without/log"; exit 1; }
 grep -q 'GoogleTest was not found' "$without/log"
 
-commands() { ninja -C "$1" -t commands lockd lockctl lockbench | grep -v '^ninja: ' | sed "s#$1#BUILD#g"; }
+commands() { ninja -C "$1" -t commands lockd lockctl lockbench lockbench-compare | grep -v '^ninja: ' | sed "s#$1#BUILD#g"; }
 commands "$with" >"$without/expected"
 commands "$without/build" >"$without/actual"
 [[ -s $without/expected ]]

@@ -15,10 +15,6 @@ add_dependencies(tools_e2e_test lockd lockctl lockbench)
 lockd_test(output_test LABEL unit EXTRA SOURCES output_test.cc DEPS lockd_test_process)
 add_dependencies(output_test lockd lockctl lockbench wal_dump raft_script sim)
 
-lockd_test(compare_test LABEL unit EXTRA
-  SOURCES lockbench/compare/compare_test.cc lockbench/compare/delays_test.cc
-  DEPS lockd_compare_results lockd_compare_system)
-
 lockd_python_test(watch_outage e2e-extra)
 lockd_python_test(process_group e2e-extra)
 lockd_python_test(lock_flags e2e-extra)

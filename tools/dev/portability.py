@@ -20,7 +20,7 @@ def system_calls(tree: Tree) -> Findings:
     )
     paths = re.compile(r'"/(?:proc|sys)\b|<linux/')
     for file in tree.cpp():
-        if file.path.startswith(("protocol/base/system.cc", "tests/", "tools/lockbench/compare/")):
+        if file.path.startswith(("protocol/base/system.cc", "tests/")):
             continue
         for number, (line, code) in enumerate(zip(file.lines, file.code()), 1):
             if match := names.search(code) or paths.search(line[: len(code.rstrip())]):

@@ -11,5 +11,3 @@ target_compile_definitions(lockd_lockbench PRIVATE LOCKD_VERSION="${PROJECT_VERS
 target_compile_options(lockd_lockbench PRIVATE $<$<BOOL:${LOCKD_SANITIZE}>:-O0>)  # It measures nothing with sanitizers.
 
 lockd_program(lockbench SOURCES compare.cc main.cc DEPS lockd_lockbench)
-
-add_subdirectory(compare EXCLUDE_FROM_ALL)

@@ -1,4 +1,4 @@
-// Starts `lockbench compare`. It is a separate program (tools/lockbench/compare) that is not built
+// Starts `lockbench compare`. It is a separate program (tests/bench/compare) that is not built
 // by default, because few users need it.
 //
 // Threading: the main thread.

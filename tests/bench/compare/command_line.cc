@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/command_line.h"
+#include "tests/bench/compare/command_line.h"
 
 #include <CLI/CLI.hpp>
 #include <memory>
@@ -147,7 +147,7 @@ std::variant<Arguments, cli::Ending> ParseCommandLine(int argc, const char* cons
                "a short run that measures only the main ratios, for lockd or the --targets; "
                "servers are reused within a round");
   app.add_flag("--figures", settings.is_figures_run,
-               "measure what the manual shows, for tools/lockbench/figures.py; needs all services, "
+               "measure what the manual shows, for tests/bench/figures.py; needs all services, "
                "and reuses servers within a round");
   app.add_flag("--render", arguments.only_renders,
                "measure nothing, and write the reports again from DIR/results.json");

@@ -1,14 +1,14 @@
 // The command line of `lockbench compare`.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_COMMAND_LINE_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_COMMAND_LINE_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_COMMAND_LINE_H_
+#define LOCKD_TESTS_BENCH_COMPARE_COMMAND_LINE_H_
 
 #include <string>
 #include <variant>
 
 #include "tools/cli/options.h"
-#include "tools/lockbench/compare/plan.h"
+#include "tests/bench/compare/plan.h"
 
 namespace lockd::compare {
 
@@ -24,4 +24,4 @@ struct Arguments {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_COMMAND_LINE_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_COMMAND_LINE_H_

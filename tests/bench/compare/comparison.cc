@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/comparison.h"
+#include "tests/bench/compare/comparison.h"
 
 #include <linux/magic.h>
 #include <sys/utsname.h>
@@ -18,11 +18,11 @@
 #include "protocol/base/crc32c.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/output.h"
-#include "tools/lockbench/compare/drivers/system.h"
-#include "tools/lockbench/compare/folder.h"
-#include "tools/lockbench/compare/measure/services.h"
-#include "tools/lockbench/compare/measure/workloads.h"
-#include "tools/lockbench/compare/report/tables.h"
+#include "tests/bench/compare/drivers/system.h"
+#include "tests/bench/compare/folder.h"
+#include "tests/bench/compare/measure/services.h"
+#include "tests/bench/compare/measure/workloads.h"
+#include "tests/bench/compare/report/tables.h"
 #include "tools/lockbench/process_info.h"
 
 namespace lockd::compare {

@@ -1,10 +1,10 @@
 // Runs a comparison: plans the measurements, makes them and writes the reports.
 //
 // Threading: the main thread.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_COMPARISON_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_COMPARISON_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_COMPARISON_H_
+#define LOCKD_TESTS_BENCH_COMPARE_COMPARISON_H_
 
-#include "tools/lockbench/compare/command_line.h"
+#include "tests/bench/compare/command_line.h"
 
 namespace lockd::compare {
 
@@ -13,4 +13,4 @@ namespace lockd::compare {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_COMPARISON_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_COMPARISON_H_

@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/folder.h"
+#include "tests/bench/compare/folder.h"
 
 #include <fcntl.h>
 #include <sys/file.h>
@@ -11,9 +11,9 @@
 #include <sstream>
 
 #include "absl/strings/str_cat.h"
-#include "tools/lockbench/compare/report/manual.h"
-#include "tools/lockbench/compare/report/page.h"
-#include "tools/lockbench/compare/report/tables.h"
+#include "tests/bench/compare/report/manual.h"
+#include "tests/bench/compare/report/page.h"
+#include "tests/bench/compare/report/tables.h"
 
 namespace lockd::compare {
 namespace {

@@ -1,8 +1,8 @@
 // Folder: the output directory of a comparison. A file lock excludes other comparisons.
 //
 // Threading: one thread.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_FOLDER_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_FOLDER_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_FOLDER_H_
+#define LOCKD_TESTS_BENCH_COMPARE_FOLDER_H_
 
 #include <filesystem>
 #include <string>
@@ -10,8 +10,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "tools/lockbench/compare/drivers/system.h"
-#include "tools/lockbench/compare/results.h"
+#include "tests/bench/compare/drivers/system.h"
+#include "tests/bench/compare/results.h"
 
 namespace lockd::compare {
 
@@ -42,4 +42,4 @@ class Folder {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_FOLDER_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_FOLDER_H_

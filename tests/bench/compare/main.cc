@@ -7,9 +7,9 @@
 
 #include "absl/strings/string_view.h"
 #include "protocol/base/output.h"
-#include "tools/lockbench/compare/ceiling/node.h"
-#include "tools/lockbench/compare/command_line.h"
-#include "tools/lockbench/compare/comparison.h"
+#include "tests/bench/compare/ceiling/node.h"
+#include "tests/bench/compare/command_line.h"
+#include "tests/bench/compare/comparison.h"
 
 namespace lockd::compare {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/plan.h"
+#include "tests/bench/compare/plan.h"
 
 #include <map>
 #include <optional>
@@ -8,7 +8,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/base/check.h"
-#include "tools/lockbench/compare/ratios.h"
+#include "tests/bench/compare/ratios.h"
 
 namespace lockd::compare {
 namespace {

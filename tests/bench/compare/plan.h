@@ -1,8 +1,8 @@
 // The plan of a comparison: which target runs which workload, in which order, and for how long.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_PLAN_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_PLAN_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_PLAN_H_
+#define LOCKD_TESTS_BENCH_COMPARE_PLAN_H_
 
 #include <array>
 #include <chrono>
@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "tools/lockbench/compare/profiles.h"
+#include "tests/bench/compare/profiles.h"
 
 namespace lockd::compare {
 
@@ -135,4 +135,4 @@ inline constexpr int64_t kRenewalTtlMs = 10'000;
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_PLAN_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_PLAN_H_

@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/profiles.h"
+#include "tests/bench/compare/profiles.h"
 
 #include "absl/strings/str_cat.h"
 #include "protocol/base/check.h"

@@ -2,8 +2,8 @@
 // took effect.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_PROFILES_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_PROFILES_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_PROFILES_H_
+#define LOCKD_TESTS_BENCH_COMPARE_PROFILES_H_
 
 #include <array>
 #include <cstddef>
@@ -62,4 +62,4 @@ struct Observed {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_PROFILES_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_PROFILES_H_

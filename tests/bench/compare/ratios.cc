@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/ratios.h"
+#include "tests/bench/compare/ratios.h"
 
 namespace lockd::compare {
 

@@ -1,15 +1,15 @@
 // The ratios between measurements that summarize a report.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_RATIOS_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_RATIOS_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_RATIOS_H_
+#define LOCKD_TESTS_BENCH_COMPARE_RATIOS_H_
 
 #include <cstdint>
 #include <optional>
 #include <vector>
 
-#include "tools/lockbench/compare/plan.h"
-#include "tools/lockbench/compare/profiles.h"
+#include "tests/bench/compare/plan.h"
+#include "tests/bench/compare/profiles.h"
 
 namespace lockd::compare {
 
@@ -44,4 +44,4 @@ struct Ratio {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_RATIOS_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_RATIOS_H_

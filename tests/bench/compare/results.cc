@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/results.h"
+#include "tests/bench/compare/results.h"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

@@ -2,8 +2,8 @@
 // JSON form.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_RESULTS_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_RESULTS_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_RESULTS_H_
+#define LOCKD_TESTS_BENCH_COMPARE_RESULTS_H_
 
 #include <cstdint>
 #include <map>
@@ -14,7 +14,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "tools/lockbench/compare/plan.h"
+#include "tests/bench/compare/plan.h"
 
 namespace lockd::compare {
 
@@ -87,4 +87,4 @@ struct Spread {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_RESULTS_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_RESULTS_H_

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Measures the HTTP API and the Go and Java clients, on three nodes that it starts on loopback.
 
-    tools/lockbench/languages/compare.py build/release/bin
+    tests/bench/languages/compare.py build/release/bin
 
   http       cycles per second over HTTP: lockd's acquire and release, and the lease, lock and unlock of etcd's gateway
   waiters    the p99 of a binary client's acquires at a fixed rate, without and with waiting HTTP requests

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Compares the rate of uncontended lock cycles with that of redis-py's Lock on a Redis that syncs every write.
 
-    client/python/benchmarks/compare_redis.py build/release/bin
+    tests/bench/languages/compare_redis.py build/release/bin
 
 It starts its own lockd and redis-server on loopback, with their data in one temporary folder. The clients take turns,
 and the results are medians over the rounds. Each thread has a lock name of its own; all threads share one client.
@@ -23,7 +23,7 @@ from typing import Any, NamedTuple
 
 import redis  # type: ignore[import]
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "client/python"))
 import lockd  # noqa: E402
 
 THREADS = (1, 16)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Checks that holders keep their leases while the HTTP API is offered ten times what it admits.
 
-    tools/lockbench/languages/overload.py build/release/bin
+    tests/bench/languages/overload.py build/release/bin
 
 Three nodes run on loopback, each with 512 MiB of memory. One gets waiters, lists, unfinished bodies, and then all three.
 Meanwhile 16 holders renew at that node, half of them on a new connection each time.

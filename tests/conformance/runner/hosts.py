@@ -15,7 +15,7 @@ import nodes
 from . import api_ports
 from .clusters import Cluster
 
-sys.path.append(str(Path(__file__).parents[3] / "tools/lockbench/failover"))
+sys.path.append(str(Path(__file__).parents[3] / "tests/bench/failover"))
 from slowness import SlowLinks, require_own_network
 
 DISK_SHIM = nodes.BIN.parent / "lib/libdisk_shim.so"

@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/ceiling/log.h"
+#include "tests/bench/compare/ceiling/log.h"
 
 #include <fcntl.h>
 #include <unistd.h>

@@ -7,8 +7,8 @@
 //
 // Threading: one thread calls the functions. The writers never stop, so a Log must live until the
 // process exits.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_LOG_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_LOG_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_CEILING_LOG_H_
+#define LOCKD_TESTS_BENCH_COMPARE_CEILING_LOG_H_
 
 #include <array>
 #include <atomic>
@@ -23,7 +23,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "protocol/base/mutex.h"
-#include "tools/lockbench/compare/drivers/system.h"
+#include "tests/bench/compare/drivers/system.h"
 
 namespace lockd::compare::ceiling {
 
@@ -74,4 +74,4 @@ class Log {
 
 }  // namespace lockd::compare::ceiling
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_LOG_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_CEILING_LOG_H_

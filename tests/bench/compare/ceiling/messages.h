@@ -2,8 +2,8 @@
 // sizes and native byte order.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_MESSAGES_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_MESSAGES_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_CEILING_MESSAGES_H_
+#define LOCKD_TESTS_BENCH_COMPARE_CEILING_MESSAGES_H_
 
 #include <cstdint>
 #include <cstring>
@@ -53,4 +53,4 @@ template <typename Message>
 
 }  // namespace lockd::compare::ceiling
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_MESSAGES_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_CEILING_MESSAGES_H_

@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/ceiling/node.h"
+#include "tests/bench/compare/ceiling/node.h"
 
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -16,9 +16,9 @@
 #include "protocol/base/check.h"
 #include "protocol/base/crc32c.h"
 #include "protocol/base/time.h"
-#include "tools/lockbench/compare/ceiling/log.h"
-#include "tools/lockbench/compare/ceiling/messages.h"
-#include "tools/lockbench/compare/drivers/system.h"
+#include "tests/bench/compare/ceiling/log.h"
+#include "tests/bench/compare/ceiling/messages.h"
+#include "tests/bench/compare/drivers/system.h"
 
 namespace lockd::compare::ceiling {
 namespace {

@@ -11,8 +11,8 @@
 // ceiling makes lockd look better than it is.
 //
 // Threading: one thread, plus the writer threads of its Log.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_NODE_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_NODE_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_CEILING_NODE_H_
+#define LOCKD_TESTS_BENCH_COMPARE_CEILING_NODE_H_
 
 #include <cstdint>
 #include <vector>
@@ -32,4 +32,4 @@ absl::Status RunNode(uint16_t port, const std::vector<uint16_t>& followers);
 
 }  // namespace lockd::compare::ceiling
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_CEILING_NODE_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_CEILING_NODE_H_

@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/delays/delay_thread.h"
+#include "tests/bench/compare/delays/delay_thread.h"
 
 #include <sys/eventfd.h>
 #include <sys/prctl.h>

@@ -2,8 +2,8 @@
 // timeouts, counts what was held, and stops when it is destroyed.
 //
 // Threading: Wait and Count on the thread itself, the rest on the owner's thread.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DELAYS_DELAY_THREAD_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_DELAYS_DELAY_THREAD_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_DELAYS_DELAY_THREAD_H_
+#define LOCKD_TESTS_BENCH_COMPARE_DELAYS_DELAY_THREAD_H_
 
 #include <poll.h>
 
@@ -16,8 +16,8 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
 #include "protocol/base/mutex.h"
-#include "tools/lockbench/compare/drivers/system.h"
-#include "tools/lockbench/compare/profiles.h"
+#include "tests/bench/compare/drivers/system.h"
+#include "tests/bench/compare/profiles.h"
 
 namespace lockd::compare {
 
@@ -45,4 +45,4 @@ class DelayThread {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_DELAYS_DELAY_THREAD_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_DELAYS_DELAY_THREAD_H_

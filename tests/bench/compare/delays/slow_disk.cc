@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/delays/slow_disk.h"
+#include "tests/bench/compare/delays/slow_disk.h"
 
 #include <fcntl.h>
 #include <sys/ioctl.h>

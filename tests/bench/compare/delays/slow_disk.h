@@ -15,8 +15,8 @@
 //   disk.Serve();
 //
 // Threading: one thread calls the functions, and the object runs another.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DELAYS_SLOW_DISK_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_DELAYS_SLOW_DISK_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_DELAYS_SLOW_DISK_H_
+#define LOCKD_TESTS_BENCH_COMPARE_DELAYS_SLOW_DISK_H_
 
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -28,9 +28,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "tools/lockbench/compare/delays/delay_thread.h"
-#include "tools/lockbench/compare/drivers/system.h"
-#include "tools/lockbench/compare/profiles.h"
+#include "tests/bench/compare/delays/delay_thread.h"
+#include "tests/bench/compare/drivers/system.h"
+#include "tests/bench/compare/profiles.h"
 
 namespace lockd::compare {
 
@@ -75,4 +75,4 @@ class SlowDisk {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_DELAYS_SLOW_DISK_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_DELAYS_SLOW_DISK_H_

@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/delays/slow_network.h"
+#include "tests/bench/compare/delays/slow_network.h"
 
 #include <sys/socket.h>
 

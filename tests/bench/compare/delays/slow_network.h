@@ -3,8 +3,8 @@
 // privileges and no kernel module.
 //
 // Threading: one thread calls the functions, and the object runs another.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DELAYS_SLOW_NETWORK_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_DELAYS_SLOW_NETWORK_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_DELAYS_SLOW_NETWORK_H_
+#define LOCKD_TESTS_BENCH_COMPARE_DELAYS_SLOW_NETWORK_H_
 
 #include <array>
 #include <cstddef>
@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "tools/lockbench/compare/delays/delay_thread.h"
-#include "tools/lockbench/compare/drivers/system.h"
-#include "tools/lockbench/compare/profiles.h"
+#include "tests/bench/compare/delays/delay_thread.h"
+#include "tests/bench/compare/drivers/system.h"
+#include "tests/bench/compare/profiles.h"
 
 namespace lockd::compare {
 
@@ -62,4 +62,4 @@ class SlowNetwork {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_DELAYS_SLOW_NETWORK_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_DELAYS_SLOW_NETWORK_H_

@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/drivers/bare_driver.h"
+#include "tests/bench/compare/drivers/bare_driver.h"
 
 #include <sys/epoll.h>
 #include <sys/socket.h>

@@ -5,8 +5,8 @@
 // a client that uses more of the shared cores. A blocking driver omits the epoll_wait.
 //
 // Threading: one thread.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_BARE_DRIVER_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_BARE_DRIVER_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_DRIVERS_BARE_DRIVER_H_
+#define LOCKD_TESTS_BENCH_COMPARE_DRIVERS_BARE_DRIVER_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -15,8 +15,8 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
-#include "tools/lockbench/compare/drivers/driver.h"
-#include "tools/lockbench/compare/drivers/system.h"
+#include "tests/bench/compare/drivers/driver.h"
+#include "tests/bench/compare/drivers/system.h"
 
 namespace lockd::compare {
 
@@ -51,4 +51,4 @@ void PutBigEndian(std::string& to, uint64_t value, size_t bytes);
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_BARE_DRIVER_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_DRIVERS_BARE_DRIVER_H_

@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/drivers/callers.h"
+#include "tests/bench/compare/drivers/callers.h"
 
 #include <optional>
 #include <system_error>

@@ -1,15 +1,15 @@
 // Caller: the blocking lock calls of one thread. It holds at most one lock at a time.
 //
 // Threading: one thread at a time.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_CALLERS_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_CALLERS_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_DRIVERS_CALLERS_H_
+#define LOCKD_TESTS_BENCH_COMPARE_DRIVERS_CALLERS_H_
 
 #include <memory>
 #include <string>
 
 #include <lockd/blocking_client.h>
 #include "absl/status/status.h"
-#include "tools/lockbench/compare/drivers/driver.h"
+#include "tests/bench/compare/drivers/driver.h"
 
 namespace lockd::compare {
 
@@ -30,4 +30,4 @@ class Caller {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_CALLERS_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_DRIVERS_CALLERS_H_

@@ -3,8 +3,8 @@
 #include <string>
 #include <utility>
 
-#include "tools/lockbench/compare/ceiling/messages.h"
-#include "tools/lockbench/compare/drivers/bare_driver.h"
+#include "tests/bench/compare/ceiling/messages.h"
+#include "tests/bench/compare/drivers/bare_driver.h"
 
 namespace lockd::compare {
 namespace {

@@ -1,7 +1,7 @@
-#include "tools/lockbench/compare/drivers/driver.h"
+#include "tests/bench/compare/drivers/driver.h"
 
 #include "protocol/base/time.h"
-#include "tools/lockbench/compare/drivers/system.h"
+#include "tests/bench/compare/drivers/system.h"
 
 namespace lockd::compare {
 

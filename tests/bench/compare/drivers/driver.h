@@ -10,8 +10,8 @@
 // counted as completed work.
 //
 // Threading: one thread.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_DRIVER_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_DRIVER_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_DRIVERS_DRIVER_H_
+#define LOCKD_TESTS_BENCH_COMPARE_DRIVERS_DRIVER_H_
 
 #include <cstdint>
 #include <functional>
@@ -103,4 +103,4 @@ class Driver {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_DRIVER_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_DRIVERS_DRIVER_H_

@@ -12,8 +12,8 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/base/system.h"
-#include "tools/lockbench/compare/drivers/bare_driver.h"
-#include "tools/lockbench/compare/drivers/proto_fields.h"
+#include "tests/bench/compare/drivers/bare_driver.h"
+#include "tests/bench/compare/drivers/proto_fields.h"
 
 namespace lockd::compare {
 namespace {

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include <lockd/client.h>
-#include "tools/lockbench/compare/drivers/driver.h"
-#include "tools/lockbench/compare/drivers/system.h"
+#include "tests/bench/compare/drivers/driver.h"
+#include "tests/bench/compare/drivers/system.h"
 
 namespace lockd::compare {
 namespace {

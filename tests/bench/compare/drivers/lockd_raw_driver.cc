@@ -11,8 +11,8 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/frame.h"
 #include "protocol/lock.pb.h"
-#include "tools/lockbench/compare/drivers/bare_driver.h"
-#include "tools/lockbench/compare/drivers/proto_fields.h"
+#include "tests/bench/compare/drivers/bare_driver.h"
+#include "tests/bench/compare/drivers/proto_fields.h"
 
 namespace lockd::compare {
 namespace {

@@ -10,7 +10,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "tools/lockbench/compare/drivers/bare_driver.h"
+#include "tests/bench/compare/drivers/bare_driver.h"
 
 namespace lockd::compare {
 namespace {

@@ -2,8 +2,8 @@
 // allocate for each message.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_PROTO_FIELDS_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_PROTO_FIELDS_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_DRIVERS_PROTO_FIELDS_H_
+#define LOCKD_TESTS_BENCH_COMPARE_DRIVERS_PROTO_FIELDS_H_
 
 #include <cstdint>
 #include <string>
@@ -65,4 +65,4 @@ struct ProtoField {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_PROTO_FIELDS_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_DRIVERS_PROTO_FIELDS_H_

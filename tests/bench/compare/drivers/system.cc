@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/drivers/system.h"
+#include "tests/bench/compare/drivers/system.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>

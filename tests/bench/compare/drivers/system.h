@@ -2,8 +2,8 @@
 // plain sockets to save CPU time, because they share the cores with the servers under test.
 //
 // Threading: any, but each object belongs to one thread.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_SYSTEM_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_SYSTEM_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_DRIVERS_SYSTEM_H_
+#define LOCKD_TESTS_BENCH_COMPARE_DRIVERS_SYSTEM_H_
 
 #include <cstdint>
 #include <ctime>
@@ -73,4 +73,4 @@ struct Stream {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_DRIVERS_SYSTEM_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_DRIVERS_SYSTEM_H_

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "tools/lockbench/compare/drivers/bare_driver.h"
+#include "tests/bench/compare/drivers/bare_driver.h"
 
 namespace lockd::compare {
 namespace {

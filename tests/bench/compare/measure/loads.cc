@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/measure/loads.h"
+#include "tests/bench/compare/measure/loads.h"
 
 #include <algorithm>
 #include <chrono>
@@ -7,7 +7,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "protocol/base/time.h"
-#include "tools/lockbench/compare/drivers/system.h"
+#include "tests/bench/compare/drivers/system.h"
 
 namespace lockd::compare {
 namespace {

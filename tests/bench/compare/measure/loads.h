@@ -2,15 +2,15 @@
 // makes progress whenever the driver runs. The driver must not run after its load is destroyed.
 //
 // Threading: one thread.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_LOADS_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_LOADS_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_MEASURE_LOADS_H_
+#define LOCKD_TESTS_BENCH_COMPARE_MEASURE_LOADS_H_
 
 #include <cstdint>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
-#include "tools/lockbench/compare/drivers/driver.h"
+#include "tests/bench/compare/drivers/driver.h"
 #include "tools/lockbench/latency_recorder.h"
 #include "tools/lockbench/load/schedule.h"
 
@@ -125,4 +125,4 @@ absl::Status TakeLocks(Driver& driver, uint64_t first_key, uint64_t count);
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_LOADS_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_MEASURE_LOADS_H_

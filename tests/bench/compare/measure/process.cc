@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/measure/process.h"
+#include "tests/bench/compare/measure/process.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -17,7 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "protocol/base/exit_status.h"
-#include "tools/lockbench/compare/drivers/system.h"
+#include "tests/bench/compare/drivers/system.h"
 #include "tools/lockbench/process_info.h"
 
 namespace lockd::compare {

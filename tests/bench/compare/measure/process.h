@@ -2,8 +2,8 @@
 // destroyed, or when this program ends for any reason.
 //
 // Threading: main thread only, because the server is killed when the thread that started it exits.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_PROCESS_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_PROCESS_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_MEASURE_PROCESS_H_
+#define LOCKD_TESTS_BENCH_COMPARE_MEASURE_PROCESS_H_
 
 #include <sys/types.h>
 
@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "tools/lockbench/compare/delays/slow_disk.h"
+#include "tests/bench/compare/delays/slow_disk.h"
 
 namespace lockd::compare {
 
@@ -55,4 +55,4 @@ absl::Status RunCommand(std::vector<std::string> command, const std::filesystem:
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_PROCESS_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_MEASURE_PROCESS_H_

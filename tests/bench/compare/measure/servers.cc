@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/measure/servers.h"
+#include "tests/bench/compare/measure/servers.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "protocol/base/time.h"
-#include "tools/lockbench/compare/drivers/system.h"
+#include "tests/bench/compare/drivers/system.h"
 
 namespace lockd::compare {
 

@@ -2,8 +2,8 @@
 // ports. The destructor kills the processes and removes the data.
 //
 // Threading: the main thread.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_SERVERS_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_SERVERS_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_MEASURE_SERVERS_H_
+#define LOCKD_TESTS_BENCH_COMPARE_MEASURE_SERVERS_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -17,13 +17,13 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "tools/lockbench/compare/delays/slow_disk.h"
-#include "tools/lockbench/compare/delays/slow_network.h"
-#include "tools/lockbench/compare/drivers/driver.h"
-#include "tools/lockbench/compare/measure/process.h"
-#include "tools/lockbench/compare/measure/services.h"
-#include "tools/lockbench/compare/plan.h"
-#include "tools/lockbench/compare/profiles.h"
+#include "tests/bench/compare/delays/slow_disk.h"
+#include "tests/bench/compare/delays/slow_network.h"
+#include "tests/bench/compare/drivers/driver.h"
+#include "tests/bench/compare/measure/process.h"
+#include "tests/bench/compare/measure/services.h"
+#include "tests/bench/compare/plan.h"
+#include "tests/bench/compare/profiles.h"
 
 namespace lockd::compare {
 
@@ -82,4 +82,4 @@ class Servers {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_SERVERS_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_MEASURE_SERVERS_H_

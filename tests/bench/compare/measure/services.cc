@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/measure/services.h"
+#include "tests/bench/compare/measure/services.h"
 
 #include <unistd.h>
 
@@ -11,9 +11,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "protocol/base/check.h"
-#include "tools/lockbench/compare/ceiling/node.h"
-#include "tools/lockbench/compare/drivers/system.h"
-#include "tools/lockbench/compare/measure/process.h"
+#include "tests/bench/compare/ceiling/node.h"
+#include "tests/bench/compare/drivers/system.h"
+#include "tests/bench/compare/measure/process.h"
 #include "tools/lockbench/process_info.h"
 
 namespace lockd::compare {

@@ -1,8 +1,8 @@
 // The service-specific parts: starting a node, querying its role, and creating a driver.
 //
 // Threading: any.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_SERVICES_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_SERVICES_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_MEASURE_SERVICES_H_
+#define LOCKD_TESTS_BENCH_COMPARE_MEASURE_SERVICES_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "tools/lockbench/compare/drivers/driver.h"
-#include "tools/lockbench/compare/plan.h"
+#include "tests/bench/compare/drivers/driver.h"
+#include "tests/bench/compare/plan.h"
 
 namespace lockd::compare {
 
@@ -54,4 +54,4 @@ struct NodeView {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_SERVICES_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_MEASURE_SERVICES_H_

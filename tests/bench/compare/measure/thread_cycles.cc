@@ -1,12 +1,12 @@
-#include "tools/lockbench/compare/measure/thread_cycles.h"
+#include "tests/bench/compare/measure/thread_cycles.h"
 
 #include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
 
-#include "tools/lockbench/compare/drivers/system.h"
-#include "tools/lockbench/compare/measure/loads.h"
+#include "tests/bench/compare/drivers/system.h"
+#include "tests/bench/compare/measure/loads.h"
 
 namespace lockd::compare {
 

@@ -2,8 +2,8 @@
 // threads start in the constructor, and the destructor waits until they have finished their cycles.
 //
 // Threading: the public functions belong to one thread.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_THREAD_CYCLES_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_THREAD_CYCLES_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_MEASURE_THREAD_CYCLES_H_
+#define LOCKD_TESTS_BENCH_COMPARE_MEASURE_THREAD_CYCLES_H_
 
 #include <atomic>
 #include <cstdint>
@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 #include "protocol/base/mutex.h"
-#include "tools/lockbench/compare/drivers/callers.h"
+#include "tests/bench/compare/drivers/callers.h"
 #include "tools/lockbench/latency_recorder.h"
 
 namespace lockd::compare {
@@ -43,4 +43,4 @@ class ThreadCycles {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_THREAD_CYCLES_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_MEASURE_THREAD_CYCLES_H_

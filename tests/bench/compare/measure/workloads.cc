@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/measure/workloads.h"
+#include "tests/bench/compare/measure/workloads.h"
 
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
@@ -12,10 +12,10 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/base/time.h"
-#include "tools/lockbench/compare/drivers/system.h"
-#include "tools/lockbench/compare/measure/loads.h"
-#include "tools/lockbench/compare/measure/servers.h"
-#include "tools/lockbench/compare/measure/thread_cycles.h"
+#include "tests/bench/compare/drivers/system.h"
+#include "tests/bench/compare/measure/loads.h"
+#include "tests/bench/compare/measure/servers.h"
+#include "tests/bench/compare/measure/thread_cycles.h"
 #include "tools/lockbench/process_info.h"
 
 namespace lockd::compare {

@@ -1,17 +1,17 @@
 // Measurer runs the steps of a comparison, from starting their servers to removing their data.
 //
 // Threading: the main thread.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_WORKLOADS_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_WORKLOADS_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_MEASURE_WORKLOADS_H_
+#define LOCKD_TESTS_BENCH_COMPARE_MEASURE_WORKLOADS_H_
 
 #include <filesystem>
 #include <map>
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "tools/lockbench/compare/measure/servers.h"
-#include "tools/lockbench/compare/plan.h"
-#include "tools/lockbench/compare/results.h"
+#include "tests/bench/compare/measure/servers.h"
+#include "tests/bench/compare/plan.h"
+#include "tests/bench/compare/results.h"
 
 namespace lockd::compare {
 
@@ -37,4 +37,4 @@ class Measurer {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_MEASURE_WORKLOADS_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_MEASURE_WORKLOADS_H_

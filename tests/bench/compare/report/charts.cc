@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/report/charts.h"
+#include "tests/bench/compare/report/charts.h"
 
 #include <cmath>
 #include <map>

@@ -2,16 +2,16 @@
 // render charts.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_CHARTS_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_CHARTS_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_REPORT_CHARTS_H_
+#define LOCKD_TESTS_BENCH_COMPARE_REPORT_CHARTS_H_
 
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "tools/lockbench/compare/profiles.h"
-#include "tools/lockbench/compare/results.h"
+#include "tests/bench/compare/profiles.h"
+#include "tests/bench/compare/results.h"
 
 namespace lockd::compare {
 
@@ -54,4 +54,4 @@ struct Chart {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_CHARTS_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_REPORT_CHARTS_H_

@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/report/manual.h"
+#include "tests/bench/compare/report/manual.h"
 
 #include <algorithm>
 #include <optional>
@@ -8,9 +8,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "tools/lockbench/compare/report/charts.h"
-#include "tools/lockbench/compare/report/plots.h"
-#include "tools/lockbench/compare/report/tables.h"
+#include "tests/bench/compare/report/charts.h"
+#include "tests/bench/compare/report/plots.h"
+#include "tests/bench/compare/report/tables.h"
 
 namespace lockd::compare {
 namespace {

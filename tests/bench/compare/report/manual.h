@@ -1,13 +1,13 @@
-// Renders the results of --figures for the manual. tools/lockbench/figures.py puts them into its pages.
+// Renders the results of --figures for the manual. tests/bench/figures.py puts them into its pages.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_MANUAL_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_MANUAL_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_REPORT_MANUAL_H_
+#define LOCKD_TESTS_BENCH_COMPARE_REPORT_MANUAL_H_
 
 #include <map>
 #include <string>
 
-#include "tools/lockbench/compare/results.h"
+#include "tests/bench/compare/results.h"
 
 namespace lockd::compare {
 
@@ -16,4 +16,4 @@ namespace lockd::compare {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_MANUAL_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_REPORT_MANUAL_H_

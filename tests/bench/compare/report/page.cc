@@ -1,11 +1,11 @@
-#include "tools/lockbench/compare/report/page.h"
+#include "tests/bench/compare/report/page.h"
 
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "tools/lockbench/compare/report/charts.h"
-#include "tools/lockbench/compare/report/plots.h"
-#include "tools/lockbench/compare/report/tables.h"
+#include "tests/bench/compare/report/charts.h"
+#include "tests/bench/compare/report/plots.h"
+#include "tests/bench/compare/report/tables.h"
 
 namespace lockd::compare {
 namespace {

@@ -1,12 +1,12 @@
 // Renders a comparison as one self-contained HTML page without scripts, in light and dark themes.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_PAGE_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_PAGE_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_REPORT_PAGE_H_
+#define LOCKD_TESTS_BENCH_COMPARE_REPORT_PAGE_H_
 
 #include <string>
 
-#include "tools/lockbench/compare/results.h"
+#include "tests/bench/compare/results.h"
 
 namespace lockd::compare {
 
@@ -14,4 +14,4 @@ namespace lockd::compare {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_PAGE_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_REPORT_PAGE_H_

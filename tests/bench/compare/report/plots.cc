@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/report/plots.h"
+#include "tests/bench/compare/report/plots.h"
 
 #include <algorithm>
 #include <cmath>

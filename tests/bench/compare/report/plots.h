@@ -1,14 +1,14 @@
 // Charts as SVG. Plot takes its colours from the style sheet of the page (page.cc).
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_PLOTS_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_PLOTS_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_REPORT_PLOTS_H_
+#define LOCKD_TESTS_BENCH_COMPARE_REPORT_PLOTS_H_
 
 #include <string>
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "tools/lockbench/compare/report/charts.h"
+#include "tests/bench/compare/report/charts.h"
 
 namespace lockd::compare {
 
@@ -24,4 +24,4 @@ namespace lockd::compare {
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_PLOTS_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_REPORT_PLOTS_H_

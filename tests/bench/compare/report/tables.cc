@@ -1,4 +1,4 @@
-#include "tools/lockbench/compare/report/tables.h"
+#include "tests/bench/compare/report/tables.h"
 
 #include <optional>
 #include <set>
@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
-#include "tools/lockbench/compare/ratios.h"
+#include "tests/bench/compare/ratios.h"
 
 namespace lockd::compare {
 namespace {

@@ -1,15 +1,15 @@
 // The tables of a comparison, and their form in Markdown.
 //
 // Threading: pure value.
-#ifndef LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_TABLES_H_
-#define LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_TABLES_H_
+#ifndef LOCKD_TESTS_BENCH_COMPARE_REPORT_TABLES_H_
+#define LOCKD_TESTS_BENCH_COMPARE_REPORT_TABLES_H_
 
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "tools/lockbench/compare/report/charts.h"
-#include "tools/lockbench/compare/results.h"
+#include "tests/bench/compare/report/charts.h"
+#include "tests/bench/compare/results.h"
 
 namespace lockd::compare {
 
@@ -34,4 +34,4 @@ using Table = std::vector<std::vector<std::string>>;
 
 }  // namespace lockd::compare
 
-#endif  // LOCKD_TOOLS_LOCKBENCH_COMPARE_REPORT_TABLES_H_
+#endif  // LOCKD_TESTS_BENCH_COMPARE_REPORT_TABLES_H_

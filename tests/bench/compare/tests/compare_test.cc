@@ -8,14 +8,14 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "tools/lockbench/compare/plan.h"
-#include "tools/lockbench/compare/profiles.h"
-#include "tools/lockbench/compare/report/charts.h"
-#include "tools/lockbench/compare/report/manual.h"
-#include "tools/lockbench/compare/report/page.h"
-#include "tools/lockbench/compare/report/plots.h"
-#include "tools/lockbench/compare/report/tables.h"
-#include "tools/lockbench/compare/results.h"
+#include "tests/bench/compare/plan.h"
+#include "tests/bench/compare/profiles.h"
+#include "tests/bench/compare/report/charts.h"
+#include "tests/bench/compare/report/manual.h"
+#include "tests/bench/compare/report/page.h"
+#include "tests/bench/compare/report/plots.h"
+#include "tests/bench/compare/report/tables.h"
+#include "tests/bench/compare/results.h"
 
 namespace lockd::compare {
 namespace {

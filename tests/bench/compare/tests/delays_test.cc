@@ -19,9 +19,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "tools/lockbench/compare/delays/slow_disk.h"
-#include "tools/lockbench/compare/delays/slow_network.h"
-#include "tools/lockbench/compare/drivers/system.h"
+#include "tests/bench/compare/delays/slow_disk.h"
+#include "tests/bench/compare/delays/slow_network.h"
+#include "tests/bench/compare/drivers/system.h"
 
 namespace lockd::compare {
 namespace {

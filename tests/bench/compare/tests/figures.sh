@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: tests/tools/lockbench/compare/figures.sh BIN-FOLDER
+# usage: tests/bench/compare/tests/figures.sh BIN-FOLDER
 # A short run of figures.py fills the pages, and later runs write the same without measuring. The replicated Valkey waits
 # for a replica. It needs the targets lockbench-compare and lockctl, and tools/install_packages compare, valkey and postgresql.
 set -euo pipefail
@@ -28,7 +28,7 @@ figures() {
   for page in README.md docs/reference/figures.md; do
     sed '/^<!-- figures:/,/^<!-- end/{/^<!--/!d}' "$page" >"$folder/$1/$page"
   done
-  tools/lockbench/figures.py --programs "$bin" --out "$folder/out" --pages "$folder/$1" --rounds 1 --locks 1000 \
+  tests/bench/figures.py --programs "$bin" --out "$folder/out" --pages "$folder/$1" --rounds 1 --locks 1000 \
     --sessions 100 "${@:2}"
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: tests/tools/lockbench/compare/profiles.sh BIN-FOLDER
+# usage: tests/bench/compare/tests/profiles.sh BIN-FOLDER
 # Every profile reaches the ceiling, lockd, Redis and etcd, an election fails a measurement, and --goals fills its table.
 # It needs the targets lockbench-compare and lockctl, and tools/install_packages compare.
 set -euo pipefail

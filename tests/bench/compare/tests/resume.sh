@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: tests/tools/lockbench/compare/resume.sh BIN-FOLDER
+# usage: tests/bench/compare/tests/resume.sh BIN-FOLDER
 # A short comparison of the ceiling, lockd and Redis is interrupted, killed, and resumed. No server outlives it, nothing
 # is measured twice, and other settings are refused. It needs the target lockbench-compare, and redis-server.
 set -euo pipefail
