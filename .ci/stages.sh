@@ -27,7 +27,7 @@ stage_build() { build_preset release; }
 stage_extra() { tests release -L 'slow|extra' -E "$long_tests"; }
 
 python_test() {
-  LOCKD_BIN=$root/build/release/bin PYTHONPATH=$root/client/python:$root/tests/client/python${PYTHONPATH:+:$PYTHONPATH} \
+  LOCKD_BIN=$root/build/release/bin PYTHONPATH=$root/client/python:$root/tests/support/python${PYTHONPATH:+:$PYTHONPATH} \
     /usr/bin/python3 -B "$@"
 }
 

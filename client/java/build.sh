@@ -63,7 +63,7 @@ libraries+=:$PWD/$out/tests
 
 programs=(Programs)
 if [[ $mode == --full ]]; then programs+=(Packages); fi
-PYTHONPATH=client/python:tests/client/python /usr/bin/python3 tests/client/java/programs_test.py "${programs[@]}"
+PYTHONPATH=client/python:tests/support/python /usr/bin/python3 tests/client/java/programs_test.py "${programs[@]}"
 
 scenarios=('exclusion_*' 'cancel*' timed_out_wait operator_unlock_now tls_identities denials endpoints_of_two_clusters)
 if [[ $mode == --full ]]; then scenarios=('*'); fi

@@ -60,7 +60,7 @@ def measure(programs: Path, out: Path, options: argparse.Namespace) -> None:
     """Makes the measurements that are missing in `out`."""
     # The system may have other versions of etcd and PostgreSQL. Valkey's folder comes last, because it also has a redis-server.
     os.environ["PATH"] = f"{ROOT}/build/etcd/usr/bin:{ROOT}/build/postgresql/bin:{os.environ['PATH']}:{ROOT}/build/valkey/bin"
-    os.environ.update(LOCKD_BIN=str(programs), PYTHONPATH=f"{ROOT}/client/python:{ROOT}/tests/client/python")
+    os.environ.update(LOCKD_BIN=str(programs), PYTHONPATH=f"{ROOT}/client/python:{ROOT}/tests/support/python")
     length = [f"--rounds={options.rounds}", f"--seconds={options.seconds:g}"]
     # An election on a busy machine fails a measurement. Resuming repeats only that one.
     for _ in range(3):

@@ -47,7 +47,7 @@ def use_checkout() -> None:
     """Prepares the runner's imports. Nodes run in other folders, and Python adapters use the client of this checkout."""
     os.environ["LOCKD_BIN"] = os.path.abspath(os.environ["LOCKD_BIN"])
     os.environ["PYTHONPATH"] = str(ROOT / "client/python")
-    sys.path += [str(ROOT / "client/python"), str(ROOT / "tests/client/python")]
+    sys.path += [str(ROOT / "client/python"), str(ROOT / "tests/support/python")]
 
 
 def main() -> int:

@@ -19,7 +19,7 @@ from typing import Any
 
 import yaml  # type: ignore[import]
 
-sys.path.append(str(Path(__file__).parents[1] / "client/python"))
+sys.path.append(str(Path(__file__).parents[1] / "support/python"))
 import pki
 
 IMAGE, MANIFESTS, *IMAGE_VARIABLES = sys.argv[1:]

@@ -183,7 +183,7 @@ def main() -> None:
         parser.error("expected positive numbers, and a folder that contains lockbench, such as build/release/bin")
 
     os.environ["LOCKD_BIN"] = str(options.bin.resolve())
-    sys.path += [str(ROOT / "client/python"), str(ROOT / "tests/client/python")]
+    sys.path += [str(ROOT / "client/python"), str(ROOT / "tests/support/python")]
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     build(options.only or names)
     for name in options.only or names:

@@ -137,7 +137,7 @@ def main() -> int:
     if min(options.seconds, options.waiters) < 1 or not (options.bin / "lockd").is_file():
         parser.error("expected positive numbers, and a folder that contains lockd, such as build/release/bin")
     os.environ["LOCKD_BIN"] = str(options.bin.resolve())
-    sys.path += [str(ROOT / folder) for folder in ("client/python", "tests/client/python", "tests/http_api")]
+    sys.path += [str(ROOT / folder) for folder in ("client/python", "tests/support/python", "tests/http_api")]
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     passed = [run_case(name, options) for name in options.only or cases]
     return 0 if all(passed) else 1

@@ -24,7 +24,8 @@ class HostsTest(unittest.TestCase):
         cls.addClassCleanup(cls.app.client.close)
 
     def start(self, *words, **options):
-        host = subprocess.Popen([sys.executable, "-m", *words], **options)
+        path = f"{os.path.dirname(self.app.__file__)}:{os.environ['PYTHONPATH']}"
+        host = subprocess.Popen([sys.executable, "-m", *words], env=os.environ | {"PYTHONPATH": path}, **options)
         self.addCleanup(host.kill)
         self.addCleanup(host.wait, TIMEOUT)
         self.addCleanup(host.terminate)

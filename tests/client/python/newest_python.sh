@@ -14,7 +14,7 @@ done
 mkdir "$folder/modules"
 ln -s "$("$folder/protobuf/bin/python" -c 'import google; print(google.__path__[0])')" "$folder/modules/google"
 
-export PYTHONPATH=$root/client/python:$root/tests/client/python:$folder/modules PYTHONPYCACHEPREFIX=$folder/cache
+export PYTHONPATH=$root/client/python:$root/tests/support/python:$folder/modules PYTHONPYCACHEPREFIX=$folder/cache
 python=$folder/python/bin/python
 "$python" -c 'import sys, google.protobuf; print(sys.version, "with protobuf", google.protobuf.__version__)'
 status=0
