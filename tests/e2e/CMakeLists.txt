@@ -1,8 +1,7 @@
 lockd_program(e2e_holder SOURCES holder_main.cc DEPS lockd_client)
 lockd_program(e2e_crowd SOURCES crowd_main.cc DEPS lockd_client)
 
-lockd_test_library(lockd_e2e SOURCES cluster.cc load.cc raw_connection.cc
-  DEPS lockd_client lockd_proto lockd_test_process nlohmann_json::nlohmann_json GTest::gtest)
+lockd_test_library(lockd_e2e SOURCES load.cc raw_connection.cc DEPS lockd_test_cluster nlohmann_json::nlohmann_json)
 
 # Locks, sessions and failover.
 lockd_test(e2e_test LABEL e2e TIMEOUT 300

@@ -20,8 +20,8 @@
 #include "consensus/storage/posix_file_system.h"
 #include "server/recovery/snapshot_file.h"
 #include "server/state/digest_text.h"
-#include "tests/e2e/cluster.h"
 #include "tests/e2e/load.h"
+#include "tests/support/cluster.h"
 #include "tests/support/program_path.h"
 
 namespace lockd::e2e {

@@ -6,7 +6,7 @@
 
 #include <lockd/fence_gate.h>
 #include "absl/strings/str_cat.h"
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

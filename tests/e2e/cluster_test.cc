@@ -1,5 +1,5 @@
 // A three-node cluster does its job: grants, queues, hands over, survives.
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

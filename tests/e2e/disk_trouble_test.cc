@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "tests/e2e/cluster.h"
 #include "tests/e2e/raw_connection.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

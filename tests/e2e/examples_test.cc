@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "tests/e2e/cluster.h"
 #include "tests/e2e/load.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "tests/e2e/cluster.h"
 #include "tests/e2e/raw_connection.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 

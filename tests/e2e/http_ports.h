@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 #include "tests/support/http_get.h"
 
 namespace lockd::e2e {

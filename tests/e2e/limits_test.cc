@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "tests/e2e/cluster.h"
 #include "tests/e2e/raw_connection.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include <lockd/fence_gate.h>
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 

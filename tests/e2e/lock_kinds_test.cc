@@ -11,7 +11,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 #include "tests/support/program_path.h"
 
 namespace lockd::e2e {

@@ -9,7 +9,7 @@
 #include <fstream>
 #include <string>
 
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

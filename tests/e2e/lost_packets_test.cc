@@ -20,9 +20,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "protocol/base/check.h"
-#include "tests/e2e/cluster.h"
 #include "tests/e2e/load.h"
 #include "tests/e2e/machines.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

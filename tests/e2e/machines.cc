@@ -11,7 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "protocol/base/check.h"
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

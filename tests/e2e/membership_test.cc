@@ -14,8 +14,8 @@
 #include "consensus/storage/posix_file_system.h"
 #include "consensus/storage/start.h"
 #include "protocol/base/exit_status.h"
-#include "tests/e2e/cluster.h"
 #include "tests/e2e/load.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "protocol/base/exit_status.h"
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 #include "tests/support/program_path.h"
 
 namespace lockd::e2e {

@@ -11,7 +11,7 @@
 
 #include <lockd/blocking_client.h>
 #include "absl/strings/str_cat.h"
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

@@ -26,8 +26,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "tests/e2e/cluster.h"
 #include "tests/e2e/load.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

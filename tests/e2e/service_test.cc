@@ -5,7 +5,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 #include "tests/support/service_socket.h"
 
 namespace lockd::e2e {

@@ -21,8 +21,8 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "tests/e2e/cluster.h"
 #include "tests/e2e/machines.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

@@ -29,8 +29,8 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/frame.h"
 #include "protocol/limits.h"
-#include "tests/e2e/cluster.h"
 #include "tests/e2e/raw_connection.h"
+#include "tests/support/cluster.h"
 #include "tests/support/program_path.h"
 
 namespace lockd::e2e {

@@ -13,8 +13,8 @@
 
 #include <lockd/blocking_client.h>
 #include "protocol/base/exit_status.h"
-#include "tests/e2e/cluster.h"
 #include "tests/e2e/load.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <string>
 
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {

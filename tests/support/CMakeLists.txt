@@ -32,5 +32,8 @@ add_dependencies(support_test raft_script)
 lockd_test_library(lockd_test_process SOURCES process.cc terminal.cc DEPS GTest::gtest)
 target_compile_definitions(lockd_test_process PRIVATE LOCKD_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 
+# Real nodes. python/nodes.py starts them for the tests in Python.
+lockd_test_library(lockd_test_cluster SOURCES cluster.cc DEPS lockd_client lockd_proto lockd_test_process GTest::gtest)
+
 add_subdirectory(history)
 add_subdirectory(raft_script)

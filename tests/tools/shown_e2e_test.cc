@@ -2,12 +2,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <csignal>
-#include <cstdlib>
-#include <filesystem>
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "tests/support/cluster.h"
 #include "tests/support/process.h"
 #include "tests/support/program_path.h"
 #include "tests/support/terminal.h"
@@ -19,32 +17,10 @@ using Json = nlohmann::json;
 
 class ShownOutput : public ::testing::Test {
  protected:
-  ShownOutput() : folder_(MakeFolder()), node_(StartNode(folder_)) {
-    const std::string line = node_.AwaitError("clients at ");
-    const size_t begin = line.find("clients at ") + std::string("clients at ").size();
-    environment_ = {"LOCKD_ENDPOINTS=" + line.substr(begin, line.find(',', begin) - begin)};
-    node_.AwaitError("serving as leader");
-  }
-  ~ShownOutput() override {
-    node_.Signal(SIGKILL);
-    node_.Await();
-    std::error_code ignored;
-    std::filesystem::remove_all(folder_, ignored);
-  }
+  ShownOutput() { cluster_.StartAllAlike(); }
 
-  static std::string MakeFolder() {
-    std::string path = (std::filesystem::temp_directory_path() / "lockd-shown-XXXXXX").string();
-    EXPECT_NE(mkdtemp(path.data()), nullptr);
-    return path;
-  }
-  static Process StartNode(const std::string& folder) {
-    return Process::Start("lockd", {"--data-dir", folder + "/data", "--client-listen",
-                                    "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"});
-  }
-
-  std::string folder_;
-  Process node_;
-  Words environment_;
+  e2e::Cluster cluster_{1};
+  Words environment_ = cluster_.client_environment();
 };
 
 // The reader pauses for longer than the timeout while the list arrives.

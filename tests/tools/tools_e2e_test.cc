@@ -1,23 +1,19 @@
 // lockctl and lockbench against a real node: every exit status, and every key of their JSON.
 //
 // One single-node cluster serves all tests; each uses lock names of its own.
-#include <arpa/inet.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
-#include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
-#include <optional>
 #include <string>
 #include <vector>
 
+#include "tests/support/cluster.h"
 #include "tests/support/process.h"
 #include "tests/support/terminal.h"
 
@@ -31,52 +27,8 @@ using Json = nlohmann::json;
 
 // A port of loopback that nobody listens on.
 std::string SilentEndpoint() {
-  const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof(address);
-  auto* const generic = reinterpret_cast<sockaddr*>(&address);
-  EXPECT_EQ(bind(fd, generic, size), 0);
-  EXPECT_EQ(getsockname(fd, generic, &size), 0);
-  close(fd);
-  return "127.0.0.1:" + std::to_string(ntohs(address.sin_port));
+  return "127.0.0.1:" + std::to_string(e2e::PickPort());
 }
-
-// A lockd process that leads, with a directory of its own, both gone at the end.
-class TestNode {
- public:
-  TestNode() {
-    std::string path = (std::filesystem::temp_directory_path() / "lockd-tools-XXXXXX").string();
-    EXPECT_NE(mkdtemp(path.data()), nullptr);
-    directory_ = path;
-    process_.emplace(
-        Process::Start("lockd", {"--data-dir", path + "/data", "--client-listen", "127.0.0.1:0",
-                                 "--peer-listen", "127.0.0.1:0", "--segment-bytes", "1048576"}));
-    const std::string line = process_->AwaitError("clients at ");
-    const size_t begin = line.find("clients at ") + std::string("clients at ").size();
-    endpoint_ = line.substr(begin, line.find(',', begin) - begin);
-    // It founds its cluster alone, a moment later.
-    process_->AwaitError("serving as leader");
-  }
-  ~TestNode() {
-    process_.reset();
-    std::error_code ignored;
-    std::filesystem::remove_all(directory_, ignored);
-  }
-  TestNode(const TestNode&) = delete;
-  TestNode& operator=(const TestNode&) = delete;
-
-  [[nodiscard]] const std::string& endpoint() const { return endpoint_; }
-  [[nodiscard]] Words environment() const { return {"LOCKD_ENDPOINTS=" + endpoint_}; }
-  [[nodiscard]] const Process& process() const { return *process_; }
-  [[nodiscard]] const std::filesystem::path& directory() const { return directory_; }
-
- private:
-  std::filesystem::path directory_;
-  std::optional<Process> process_;
-  std::string endpoint_;
-};
 
 Words Shell(Words lockctl_words, const std::string& script) {
   lockctl_words.insert(lockctl_words.end(), {"--", "/bin/sh", "-c", script});
@@ -85,14 +37,17 @@ Words Shell(Words lockctl_words, const std::string& script) {
 
 class Tools : public ::testing::Test {
  protected:
-  static void SetUpTestSuite() { node_ = std::make_unique<TestNode>(); }
+  static void SetUpTestSuite() {
+    node_ = std::make_unique<e2e::Cluster>(1);
+    node_->StartAllAlike();
+  }
   static void TearDownTestSuite() { node_.reset(); }
 
   static ProcessResult Lockctl(const Words& words) {
-    return RunProcess("lockctl", words, {.environment = node_->environment()});
+    return RunProcess("lockctl", words, {.environment = node_->client_environment()});
   }
   static Process StartLockctl(const Words& words) {
-    return Process::Start("lockctl", words, {.environment = node_->environment()});
+    return Process::Start("lockctl", words, {.environment = node_->client_environment()});
   }
   static Json LockctlJson(Words words) {
     words.push_back("--json");
@@ -112,7 +67,7 @@ class Tools : public ::testing::Test {
   }
   // $D: a directory for files of the test.
   static Words TerminalEnvironment() {
-    return {node_->environment().front(), "D=" + node_->directory().string()};
+    return {node_->client_environment().front(), "D=" + node_->data_dir(0).parent_path().string()};
   }
   static void AwaitWaiters(const std::string& name, int count) {
     const auto until = std::chrono::steady_clock::now() + Process::kPatience;
@@ -121,9 +76,9 @@ class Tools : public ::testing::Test {
     }
   }
 
-  static std::unique_ptr<TestNode> node_;
+  static std::unique_ptr<e2e::Cluster> node_;
 };
-std::unique_ptr<TestNode> Tools::node_;
+std::unique_ptr<e2e::Cluster> Tools::node_;
 
 // ---- Exit statuses
 
@@ -231,7 +186,8 @@ TEST_F(Tools, HealthIsOneLineAndAnExitStatus) {
   const ProcessResult down = Lockctl({"health", "--endpoints", silent, "--timeout", "200ms"});
   EXPECT_EQ(down.exit_status, 3);
   EXPECT_THAT(down.output, HasSubstr(silent));
-  EXPECT_EQ(Lockctl({"health", "--endpoint", node_->endpoint()}).output, "healthy: node 1 leads\n");
+  EXPECT_EQ(Lockctl({"health", "--endpoint", node_->endpoint(0)}).output,
+            "healthy: node 1 leads\n");
   EXPECT_EQ(Lockctl({"health", "--endpoint", silent, "--timeout", "200ms"}).exit_status, 3);
   EXPECT_EQ(LockctlJson({"health"})["serving"], true);
   const ProcessResult status = Lockctl({"status", "--check", "--json"});
@@ -254,7 +210,7 @@ TEST_F(Tools, LockbenchExitStatuses) {
   for (const Row& row : rows) {
     SCOPED_TRACE(::testing::PrintToString(row.words));
     const ProcessResult result =
-        RunProcess("lockbench", row.words, {.environment = node_->environment()});
+        RunProcess("lockbench", row.words, {.environment = node_->client_environment()});
     EXPECT_EQ(result.exit_status, row.exit_status) << result.error;
   }
 }
@@ -331,18 +287,19 @@ TEST_F(Tools, TheCommandDoesNotInheritTheConnection) {
 // else's.
 // L-20
 TEST_F(Tools, ACommandIsStoppedWhenItsLockIsInDanger) {
-  TestNode node;
+  e2e::Cluster node(1);
+  node.StartAllAlike();
   Process holder =
       Process::Start("lockctl",
                      Shell({"lock", "lost", "--ttl", "20s", "--grace", "0s", "--timeout", "1s"},
                            "trap 'echo term' TERM; echo up; while :; do sleep 3600 & wait; done"),
-                     {.environment = node.environment()});
+                     {.environment = node.client_environment()});
   holder.AwaitOutput("up");
-  node.process().Signal(SIGSTOP);
+  node.process(0).Signal(SIGSTOP);
   EXPECT_EQ(holder.AwaitOutput("term"), "term");
   EXPECT_EQ(holder.Await(), 122);
   EXPECT_THAT(holder.error(), HasSubstr("lost"));
-  node.process().Signal(SIGCONT);
+  node.process(0).Signal(SIGCONT);
 }
 
 // ---- lock at a prompt: what the shell and the terminal do to its jobs
@@ -487,7 +444,7 @@ TEST_F(Tools, SessionsShowsWhatTheyHold) {
 
 TEST_F(Tools, StatusShowsNodesAndThoseThatDoNotAnswer) {
   const std::string silent = SilentEndpoint();
-  const Json nodes = LockctlJson({"status", "--endpoints", node_->endpoint() + "," + silent});
+  const Json nodes = LockctlJson({"status", "--endpoints", node_->endpoint(0) + "," + silent});
   ASSERT_EQ(nodes.size(), 2u) << nodes.dump();
   EXPECT_THAT(Keys(nodes[0]),
               IsSupersetOf({"node_id", "role", "term", "leader_id", "commit_index", "applied_index",
@@ -520,7 +477,7 @@ TEST_F(Tools, LockbenchReportsBothWorkloads) {
         RunProcess("lockbench",
                    {"--workload", workload, "--connections", "2", "--in-flight", "4", "--seconds",
                     "3", "--warmup", "100ms", "--json"},
-                   {.environment = node_->environment()});
+                   {.environment = node_->client_environment()});
     ASSERT_EQ(result.exit_status, 0) << result.error;
     const Json report = Json::parse(result.output, nullptr, false);
     ASSERT_TRUE(report.is_object()) << result.output;
@@ -550,7 +507,7 @@ TEST_F(Tools, LockbenchHoldsLocksAndReportsASnapshotByItself) {
   const ProcessResult result = RunProcess("lockbench",
                                           {"--held", "3000", "--snapshot", "--seconds", "3",
                                            "--warmup", "0s", "--in-flight", "4", "--json"},
-                                          {.environment = node_->environment()});
+                                          {.environment = node_->client_environment()});
   ASSERT_EQ(result.exit_status, 0) << result.error;
   const Json report = Json::parse(result.output, nullptr, false);
   ASSERT_TRUE(report.is_object()) << result.output;
@@ -574,7 +531,7 @@ TEST_F(Tools, LockbenchHoldsLocksAndReportsASnapshotByItself) {
 TEST_F(Tools, LockbenchSaysThatASnapshotWasCutOff) {
   Process bench =
       Process::Start("lockbench", {"--snapshot", "--seconds", "3600", "--warmup", "0s", "--json"},
-                     {.environment = node_->environment()});
+                     {.environment = node_->client_environment()});
   bench.AwaitError("cycles/s");
   bench.Signal(SIGINT);
   EXPECT_EQ(bench.Await(), 0);
@@ -586,7 +543,7 @@ TEST_F(Tools, LockbenchSaysThatASnapshotWasCutOff) {
 
 TEST_F(Tools, LockbenchPrintsWhatItHasWhenInterrupted) {
   Process bench = Process::Start("lockbench", {"--seconds", "3600", "--warmup", "0s", "--json"},
-                                 {.environment = node_->environment()});
+                                 {.environment = node_->client_environment()});
   bench.AwaitError("cycles/s");
   bench.Signal(SIGINT);
   EXPECT_EQ(bench.Await(), 0);

@@ -19,7 +19,7 @@
 #include "absl/strings/str_split.h"
 #include "protocol/base/check.h"
 #include "tests/client/other_process.h"
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 
 namespace lockd {
 namespace {

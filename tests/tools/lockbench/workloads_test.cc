@@ -11,7 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 #include "tests/support/process.h"
 
 namespace lockd::e2e {

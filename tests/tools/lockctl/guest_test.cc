@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 #include "tests/support/process.h"
 #include "tests/support/program_path.h"
 #include "tests/support/terminal.h"

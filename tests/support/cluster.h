@@ -1,8 +1,8 @@
 // Cluster: real lockd processes on loopback, with ports and directories of their own.
 //
 // Threading: one thread.
-#ifndef LOCKD_TESTS_E2E_CLUSTER_H_
-#define LOCKD_TESTS_E2E_CLUSTER_H_
+#ifndef LOCKD_TESTS_SUPPORT_CLUSTER_H_
+#define LOCKD_TESTS_SUPPORT_CLUSTER_H_
 
 #include <chrono>
 #include <cstdint>
@@ -101,6 +101,10 @@ class Cluster {
   [[nodiscard]] bool AwaitLog(size_t node, const std::string& text) const;
 
   [[nodiscard]] ClientOptions client_options() const;
+  // Points lockctl and lockbench to all nodes.
+  [[nodiscard]] testing::Words client_environment() const {
+    return {"LOCKD_ENDPOINTS=" + endpoints()};
+  }
   // The node that leads and serves, waiting for one; fails the test when none comes.
   size_t WaitForLeader();
   // All running nodes have applied the same entries with the same result.
@@ -129,4 +133,4 @@ class Cluster {
 
 }  // namespace lockd::e2e
 
-#endif  // LOCKD_TESTS_E2E_CLUSTER_H_
+#endif  // LOCKD_TESTS_SUPPORT_CLUSTER_H_

@@ -1,4 +1,4 @@
-#include "tests/e2e/cluster.h"
+#include "tests/support/cluster.h"
 
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
