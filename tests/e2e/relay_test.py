@@ -1,49 +1,43 @@
 """Tests lockctl against real nodes of which it can reach only some."""
+import asyncio
 import contextlib
-import itertools
 import json
 import os
 import select
 import signal
 import socket
-import socketserver
 import struct
 import subprocess
-import threading
 import unittest
 from pathlib import Path
 
 import lockd
+from forwarder import Forwarder
 from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
 
 NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, INODE_OFFSET = 4, 20, 1, 84
 PATIENT = ["--timeout=30s", "--ttl=60s", "--grace=40s"]
 
 
-class Forwarder(socketserver.ThreadingTCPServer):
-    """Forwards connections to its targets in turn. While it is cut, it drops all bytes except those of nodes."""
-    daemon_threads = True
-    request_queue_size = 128
+class Link(Forwarder):
+    """Counts round trips, and recognizes the connections of nodes even with TLS."""
 
     def __init__(self, test, cluster, targets):
-        super().__init__(("127.0.0.1", 0), None)
-        self.address = "%s:%d" % self.server_address
         self.cluster = cluster
-        self.targets = itertools.cycle(targets)
-        self.is_cut = False
-        self.clients = set()
-        self.accepted = 0
-        self.round_trips = 0  # connects, and the first reply after each request
+        self.exchanges = 0  # the first reply after each request
         self.after_long_reply = []  # functions to call before a request that follows a long reply
-        threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
-        test.addCleanup(self.server_close)
-        test.addCleanup(self.shutdown)
+        super().__init__(targets)
+        test.addCleanup(self.close)
 
-    def is_from_node(self, port):
+    @property
+    def round_trips(self):
+        return self.accepted + self.exchanges
+
+    def is_from_node(self, first_data, port):
         # See sock_diag(7). Reading /proc/net/tcp instead is too slow on a busy machine.
         host = socket.inet_aton("127.0.0.1")
         query = (struct.pack("=BBxxi", socket.AF_INET, socket.IPPROTO_TCP, -1)
-                 + struct.pack("!HH16s16sIq", port, self.server_address[1], host, host, 0, -1))
+                 + struct.pack("!HH16s16sIq", port, int(self.address.split(":")[1]), host, host, 0, -1))
         with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_SOCK_DIAG) as kernel:
             kernel.send(struct.pack("=IHH8x", 16 + len(query), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST) + query)
             [inode] = struct.unpack_from("=I", kernel.recv(4096), INODE_OFFSET)
@@ -54,26 +48,25 @@ class Forwarder(socketserver.ThreadingTCPServer):
                         return True
         return False
 
-    def finish_request(self, request, client_address):
-        self.accepted += 1
-        self.round_trips += 1
-        host, port = next(self.targets).split(":")
-        with contextlib.suppress(OSError), socket.create_connection((host, int(port))) as upstream:
-            if not self.is_from_node(client_address[1]):
-                self.clients.add(request)
-            other = {request: upstream, upstream: request}
-            for end in other:
-                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            replied, last_source = 0, None
-            while data := (source := select.select(list(other), [], [])[0][0]).recv(65536):
-                replied += len(data) if source is upstream else 0
-                self.round_trips += source is upstream and last_source is request
-                last_source = source
-                if source is request and replied > 10_000 and self.after_long_reply:
-                    self.after_long_reply.pop()()
-                if not (self.is_cut and request in self.clients):
-                    other[source].sendall(data)
-        self.clients.discard(request)
+    def intercept(self, requests, replies):
+        replied, is_asked = 0, False
+
+        async def pass_requests():
+            nonlocal is_asked
+            async for data in requests:
+                is_asked = True
+                if replied > 10_000 and self.after_long_reply:
+                    await asyncio.to_thread(self.after_long_reply.pop())
+                yield data
+
+        async def pass_replies():
+            nonlocal replied, is_asked
+            async for data in replies:
+                self.exchanges += is_asked
+                replied, is_asked = replied + len(data), False
+                yield data
+
+        return pass_requests(), pass_replies()
 
 
 class Forwarded(Cluster):
@@ -81,7 +74,7 @@ class Forwarded(Cluster):
 
     def prepare(self):
         super().prepare()
-        self.forwarders = [Forwarder(self._test, self, [endpoint]) for endpoint in self.endpoints]
+        self.forwarders = [Link(self._test, self, [endpoint]) for endpoint in self.endpoints]
 
     def start(self, node, *flags, programs=None):
         super().start(node, f"--client-advertise={self.forwarders[node].address}", *flags, programs=programs)
@@ -117,7 +110,8 @@ class RelayTest(unittest.TestCase):
         cluster = Forwarded(self, 3)
         follower = cluster.forwarders[(cluster.leader() + 1) % 3]
         for forwarder in cluster.forwarders:
-            forwarder.is_cut = forwarder is not follower
+            if forwarder is not follower:
+                forwarder.hide(drops=True)
         health = cluster.lockctl(through(follower), "health", "--timeout=5s")
         self.assertEqual(health.returncode, 0, health.stdout + health.stderr)
 
@@ -133,7 +127,7 @@ class RelayTest(unittest.TestCase):
         self.assertTrue(eventually(lambda: cluster.waiters("billing/a") == 2))
 
         hidden = cluster.forwarders[cluster.leader()]
-        hidden.is_cut = True
+        hidden.hide(drops=True)
         denied = cluster.lockctl(endpoints, "lock", "secret", "--", "true", who="billing-1")
         self.assertIn('billing-1 may not lock "secret"', denied.stderr)
         self.finish(holder)
@@ -142,7 +136,7 @@ class RelayTest(unittest.TestCase):
         self.await_start(second)
         self.assertNotEqual(first.wait(TIMEOUT), 0)
 
-        hidden.is_cut = False
+        hidden.restore()
         self.assertTrue(eventually(
             lambda: [cluster.leader()] == [node for node in range(3) if cluster.forwarders[node].clients]))
         self.finish(second)
@@ -151,9 +145,9 @@ class RelayTest(unittest.TestCase):
         cluster = Forwarded(self, 3)
         leader = cluster.leader()
         followers = [node for node in range(3) if node != leader]
-        balancer = through(Forwarder(self, cluster, [cluster.endpoints[node] for node in followers]))
+        balancer = through(Link(self, cluster, [cluster.endpoints[node] for node in followers]))
         for forwarder in cluster.forwarders:
-            forwarder.is_cut = True
+            forwarder.hide(drops=True)
         holder = self.job(cluster, balancer, *PATIENT, "a")
         self.await_start(holder)
         cluster.ask(balancer, "transfer-leadership", str(followers[0] + 1))
@@ -173,7 +167,7 @@ class RelayTest(unittest.TestCase):
             cluster.ask(f"--endpoints={cluster.endpoints[successor]}", "snapshot", "save", "--stale", "backup")
             cluster.stop(successor)
             cluster.start(successor)
-            forwarder = Forwarder(self, cluster, [cluster.endpoints[cluster.leader()]])
+            forwarder = Link(self, cluster, [cluster.endpoints[cluster.leader()]])
             forwarder.after_long_reply.append(lambda: cluster.ask("transfer-leadership", str(successor + 1)))
             self.assertEqual(len(cluster.ask(through(forwarder), "list").splitlines()[1:]), 1200)
             self.assertEqual(forwarder.after_long_reply, [])
@@ -182,15 +176,15 @@ class RelayTest(unittest.TestCase):
         cluster = Forwarded(self, 3)
         leader = cluster.leader()
         removed = (leader + 1) % 3
-        balancer = Forwarder(self, cluster, [cluster.endpoints[node] for node in (removed, removed, removed, leader)])
+        balancer = Link(self, cluster, [cluster.endpoints[node] for node in (removed, removed, removed, leader)])
         for forwarder in cluster.forwarders:
-            forwarder.is_cut = True
+            forwarder.hide(drops=True)
         cluster.ask(through(balancer), "member", "remove", str(removed + 1))
 
     def test_only_the_probe_dials_a_frozen_follower(self):
         cluster = Cluster(self, 3)
         frozen = (cluster.leader() + 1) % 3
-        forwarders = [Forwarder(self, cluster, [endpoint]) for endpoint in cluster.endpoints]
+        forwarders = [Link(self, cluster, [endpoint]) for endpoint in cluster.endpoints]
         cluster.nodes[frozen].send_signal(signal.SIGSTOP)
         # A random start passes one round in 26. On a busy machine, an election can spoil a round.
         for _ in range(3):
@@ -206,7 +200,7 @@ class RelayTest(unittest.TestCase):
         leader = cluster.leader()
         costs = []
         for _ in range(5):
-            forwarders = [Forwarder(self, cluster, [endpoint]) for endpoint in cluster.endpoints]
+            forwarders = [Link(self, cluster, [endpoint]) for endpoint in cluster.endpoints]
             before = json.loads(cluster.ask("status", "--json"))[leader]["applied_index"]
             done = cluster.lockctl(through(*forwarders), *words)
             self.assertEqual(done.returncode, status, done.stderr)
@@ -224,11 +218,11 @@ class RelayTest(unittest.TestCase):
 
     def test_a_wait_fails_if_the_endpoints_lead_to_another_cluster(self):
         old, new = Cluster(self, 1), Cluster(self, 1)
-        forwarder = Forwarder(self, old, old.endpoints)
+        forwarder = Link(self, old, old.endpoints)
         self.await_start(self.job(old, f"--endpoints={old.endpoints[0]}", *PATIENT, "a"))
         waiter = self.job(old, through(forwarder), "--ttl=2s", "--timeout=3s", "a")
         self.assertTrue(eventually(lambda: old.waiters("a") == 1))
-        forwarder.targets = itertools.cycle(new.endpoints)
+        forwarder.balance(new.endpoints)
         old.stop(0)
         self.assertNotEqual(waiter.wait(TIMEOUT), 0)
         self.assertIn("all endpoints lead to another cluster", waiter.stderr.read())

@@ -8,17 +8,15 @@ RELEASED = os.environ.get("LOCKD_RELEASED_BIN")  # Importing `nodes` removes the
 
 import base64
 import concurrent.futures
-import contextlib
 import json
 import re
 import signal
-import socket
-import socketserver
 import subprocess
 import threading
 import time
 from pathlib import Path
 
+from forwarder import Forwarder, frames
 from lockctl_runs import LockctlTest, Run, run_side_by_side
 from lockd.core.wire import crc32c
 from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
@@ -28,42 +26,36 @@ RECIPES = (Path(__file__).resolve().parents[2] / "docs/recipes.md").read_text()
 MANUAL = (Path(__file__).resolve().parents[2] / "docs/lockctl.md").read_text()
 
 
-class Relay(socketserver.ThreadingTCPServer):
+class Relay(Forwarder):
     """Passes frames to one node and back, but disturbs the first request with `opcode`, or all while `persists`.
 
     With `is_executed`, the node gets the request, and the connection closes in place of the reply. Otherwise the
     request is dropped.
     """
-    daemon_threads = True
     persists = False
 
     def __init__(self, test, opcode, is_executed):
-        super().__init__(("127.0.0.1", 0), None)
-        self.node, self.opcode, self.is_executed = test.cluster.endpoints[0].split(":"), opcode, is_executed
+        self.opcode, self.is_executed = opcode, is_executed
         self.has_struck = threading.Event()
-        self.flag = "--endpoints=%s:%d" % self.server_address
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-        test.addCleanup(self.server_close)
-        test.addCleanup(self.shutdown)
+        super().__init__(test.cluster.endpoints[:1])
+        test.addCleanup(self.close)
+        self.flag = f"--endpoints={self.address}"
 
-    def finish_request(self, request, client_address):
-        with socket.create_connection((self.node[0], int(self.node[1]))) as node:
-            threading.Thread(target=self.forward, args=(node, request, True), daemon=True).start()
-            self.forward(request, node, False)
+    def intercept(self, requests, replies):
+        return (requests, self.disturb(replies)) if self.is_executed else (self.disturb(requests), replies)
 
-    def forward(self, source, target, is_reply):
-        with contextlib.suppress(OSError):
-            while head := source.recv(4, socket.MSG_WAITALL):
-                frame = head + source.recv(int.from_bytes(head, "little") - 4, socket.MSG_WAITALL)
-                is_armed = self.persists or not self.has_struck.is_set()
-                if frame[8] != self.opcode or is_reply != self.is_executed or not is_armed:
-                    target.sendall(frame)
-                    continue
-                self.has_struck.set()
-                if is_reply:
-                    break
-        with contextlib.suppress(OSError):
-            target.shutdown(socket.SHUT_RDWR)
+    def strikes(self, frame):
+        if frame[8] != self.opcode or (self.has_struck.is_set() and not self.persists):
+            return False
+        self.has_struck.set()
+        return True
+
+    async def disturb(self, stream):
+        async for frame in frames(stream):
+            if not self.strikes(frame):
+                yield frame
+            elif self.is_executed:
+                return
 
 
 class FormingRelay(Relay):
@@ -72,14 +64,13 @@ class FormingRelay(Relay):
     def __init__(self, test):
         super().__init__(test, HELLO, is_executed=True)
 
-    def forward(self, source, target, is_reply):
-        if is_reply and not self.has_struck.is_set():
-            self.has_struck.set()
-            size = int.from_bytes(source.recv(8, socket.MSG_WAITALL)[:4], "little")
-            rest = source.recv(size - 8, socket.MSG_WAITALL) + b"\x20\0"  # The last value of field 4 counts.
-            length = (8 + len(rest)).to_bytes(4, "little")
-            target.sendall(length + crc32c(length + rest).to_bytes(4, "little") + rest)
-        super().forward(source, target, is_reply)
+    async def disturb(self, stream):
+        async for frame in frames(stream):
+            if self.strikes(frame):
+                rest = frame[8:] + b"\x20\0"  # The last value of field 4 counts.
+                length = (8 + len(rest)).to_bytes(4, "little")
+                frame = length + crc32c(length + rest).to_bytes(4, "little") + rest
+            yield frame
 
 
 class OldCluster(Cluster):

@@ -1,20 +1,14 @@
 """Tests lockctl's open with an acquire, if the network delays or loses it. Each test runs in a thread of its own."""
-import contextlib
-import queue
+import asyncio
 import signal
-import socket
-import threading
+from concurrent.futures import Future
 
+from forwarder import HEADER_BYTES, Stream, frames
 from lease_test import Relay
 from lockctl_runs import LockctlTest, run_side_by_side
 from lockd.core import wire
 from lockd.lock_pb2 import OpenSessionReply, OpenSessionRequest
-from nodes import TIMEOUT, eventually
-
-
-def read_frame(source: socket.socket) -> bytes:
-    head = source.recv(4, socket.MSG_WAITALL)
-    return head and head + source.recv(int.from_bytes(head, "little") - 4, socket.MSG_WAITALL)
+from nodes import TIMEOUT
 
 
 class DelayingRelay(Relay):
@@ -22,34 +16,39 @@ class DelayingRelay(Relay):
 
     def __init__(self, test: LockctlTest) -> None:
         self.drops_other_opens = False
-        self._may_deliver = threading.Event()
-        self._late_replies: queue.SimpleQueue[bytes] = queue.SimpleQueue()
-        self._delayed: set[socket.socket] = set()
+        self._may_deliver: Future[None] = Future()
+        self._late_reply: Future[bytes] = Future()
         super().__init__(test, wire.OPEN, is_executed=False)
 
-    def forward(self, source: socket.socket, target: socket.socket, is_reply: bool) -> None:
-        with contextlib.suppress(OSError):
-            while frame := read_frame(source):
-                if source in self._delayed:
-                    self._late_replies.put(frame[16:])
-                elif is_reply or frame[8] != wire.OPEN:
-                    target.sendall(frame)
-                elif OpenSessionRequest.FromString(frame[16:]).HasField("acquire"):
-                    self._delayed.add(target)
+    def intercept(self, requests: Stream, replies: Stream) -> tuple[Stream, Stream]:
+        is_delayed = False
+
+        async def pass_requests() -> Stream:
+            nonlocal is_delayed
+            async for frame in frames(requests):
+                if frame[8] == wire.OPEN and OpenSessionRequest.FromString(frame[HEADER_BYTES:]).HasField("acquire"):
+                    is_delayed = True
                     self.has_struck.set()
-                    self._may_deliver.wait()
-                    target.sendall(frame)
-                    eventually(lambda: not self._late_replies.empty())
-                    break
-                elif not self.drops_other_opens:
-                    target.sendall(frame)
+                    await asyncio.wrap_future(self._may_deliver)
+                    yield frame
+                    await asyncio.wrap_future(self._late_reply)
+                    return
+                if frame[8] != wire.OPEN or not self.drops_other_opens:
+                    yield frame
+
+        async def pass_replies() -> Stream:
+            async for frame in frames(replies):
+                if not is_delayed:
+                    yield frame
+                elif not self._late_reply.done():
+                    self._late_reply.set_result(frame[HEADER_BYTES:])
+
+        return pass_requests(), pass_replies()
 
     def deliver(self) -> bool:
         """Returns whether the node has executed the open."""
-        self._may_deliver.set()
-        eventually(lambda: not self._late_replies.empty())
-        reply = OpenSessionReply.FromString(self._late_replies.get(timeout=TIMEOUT))
-        self._late_replies.put(b"")
+        self._may_deliver.set_result(None)
+        reply = OpenSessionReply.FromString(self._late_reply.result(TIMEOUT))
         return bool(reply.session_id or reply.HasField("acquire"))
 
 

@@ -1,15 +1,12 @@
 """--pause: an outage freezes the job, which runs again only if its hold is confirmed."""
-import contextlib
 import os
 import select
 import signal
-import socket
-import socketserver
 import subprocess
-import threading
 import time
 from pathlib import Path
 
+from forwarder import Forwarder
 from lockctl_runs import STEADY, LockctlTest, run_side_by_side
 from nodes import BIN, TIMEOUT, Cluster, eventually, free_address
 
@@ -28,36 +25,11 @@ def state_of(pid):
         return "Z"
 
 
-class Link(socketserver.ThreadingTCPServer):
-    """The only way from one lockctl to the node. While it is cut, it drops all bytes."""
-    daemon_threads = True
-    block_on_close = False
-
-    def __init__(self, address, node):
-        self.node, self.is_cut = node, False
-        super().__init__(self.split(address), None)
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    @staticmethod
-    def split(address):
-        host, port = address.split(":")
-        return host, int(port)
-
-    def finish_request(self, request, _):
-        with contextlib.suppress(OSError), socket.create_connection(self.split(self.node)) as node:
-            is_broken = False
-            while data := (source := select.select([request, node], [], [])[0][0]).recv(65536):
-                is_broken = is_broken or self.is_cut
-                if not is_broken:
-                    (node if source is request else request).sendall(data)
-
-
 class PauseTest(LockctlTest):
     def setUp(self):
         self.address = free_address(self)
         self.cluster = Cluster(self, 1, f"--client-advertise={self.address}")
-        self.link = self.enterContext(Link(self.address, self.cluster.endpoints[0]))
-        self.addCleanup(self.link.shutdown)
+        self.link = self.enterContext(Forwarder(self.cluster.endpoints, address=self.address))
 
     def start_job(self, *words, script=JOB):
         (self.cluster.folder / "writer").write_text(WRITER)
@@ -119,21 +91,21 @@ class PauseTest(LockctlTest):
 
     def test_a_job_that_alone_is_cut_off_never_writes_after_the_next_grant(self):
         job = self.start_job()
-        self.link.is_cut = True
+        self.link.cut(drops=True)
         self.start("lock", "a", *STEADY, "-c", "echo new >>log").exits(0)
         job.process.send_signal(signal.SIGCONT)
         time.sleep(0.5)
         log = self.log()
         self.assertTrue(log.endswith("old\nnew\n"))
-        self.link.is_cut = False
+        self.link.restore()
         self.assert_killed_without_running(job, log, "the session has ended")
 
     def test_a_hold_that_was_revoked_meanwhile_does_not_continue(self):
         job = self.start_job("elect", "a", "--pause=10m", "--ttl=2m", "--grace=24s")
-        self.link.is_cut = True
+        self.link.cut(drops=True)
         log = self.await_freeze(job)
         self.cluster.ask("unlock", "a", "--now")
-        self.link.is_cut = False
+        self.link.restore()
         self.assert_killed_without_running(job, log, "unlocked by an operator")
 
     def test_processes_that_fork_and_exit_in_new_sessions_do_not_escape(self):
@@ -213,7 +185,7 @@ class PauseTest(LockctlTest):
 
     def test_an_unread_message_does_not_delay_the_stop(self):
         command = self.start_with_unread_errors(BIN / "lockctl", "lock", "b", *STEADY, f"--endpoints={self.address}", "--")
-        self.link.is_cut = True
+        self.link.cut(drops=True)
         self.start("lock", "a", *STEADY, "--", "true").exits(0)
         self.assertEqual(state_of(command), "Z")
 

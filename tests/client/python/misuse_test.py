@@ -32,6 +32,7 @@ from datetime import timedelta
 from typing import Any, NamedTuple
 
 import lockd
+from forwarder import Forwarder
 from interrupts import interrupt_at
 from lockd import lock_pb2 as pb
 from lockd.core import wire
@@ -81,44 +82,6 @@ class Visit:
         self.has_reported_loss = False
 
 
-class Proxy:
-    """Forwards connections to a node, until `cut` breaks them."""
-
-    def __init__(self, target: tuple[str, int]) -> None:
-        self._listener = socket.create_server(("127.0.0.1", 0))
-        self.endpoint = "127.0.0.1:%d" % self._listener.getsockname()[1]
-        self._sockets: list[socket.socket] = []
-        threading.Thread(target=self._accept, args=(target,), daemon=True).start()
-
-    def cut(self) -> None:
-        for each in list(self._sockets):
-            with contextlib.suppress(OSError):
-                each.shutdown(socket.SHUT_RDWR)
-
-    def close(self) -> None:
-        self._listener.shutdown(socket.SHUT_RDWR)
-        self.cut()
-        for each in (self._listener, *self._sockets):
-            each.close()
-
-    def _accept(self, target: tuple[str, int]) -> None:
-        with contextlib.suppress(OSError):
-            while True:
-                pair = [self._listener.accept()[0], socket.create_connection(target)]
-                self._sockets += pair
-                for ends in (pair, pair[::-1]):
-                    ends[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                    threading.Thread(target=self._forward, args=ends, daemon=True).start()
-
-    @staticmethod
-    def _forward(source: socket.socket, sink: socket.socket) -> None:
-        with contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                sink.sendall(data)
-        with contextlib.suppress(OSError):
-            sink.shutdown(socket.SHUT_RDWR)
-
-
 class Run:
     """The state of one program, its oracle, and the steps that are the same for both front ends."""
 
@@ -127,7 +90,7 @@ class Run:
         self.programs = [generate(chance, seed % 2 == 1) for _ in range(3)]
         self.prefix = f"{client_class.__name__}/{seed}/"
         host, port = shared_cluster().endpoints[0].split(":")
-        self.proxy = stack.enter_context(contextlib.closing(Proxy((host, int(port)))))
+        self.proxy = stack.enter_context(Forwarder(shared_cluster().endpoints))
         self.operator = stack.enter_context(contextlib.closing(RawConnection(socket.create_connection((host, int(port))))))
         self.client_class = client_class
         self.clients = [self.new_client() for _ in range(2)]
@@ -141,7 +104,7 @@ class Run:
         self.visits = 0
 
     def new_client(self) -> Any:
-        return self.client_class(self.proxy.endpoint, ttl=3600, timeout=TIMEOUT)
+        return self.client_class(self.proxy.address, ttl=3600, timeout=TIMEOUT)
 
     def arguments(self, step: Step) -> dict[str, Any]:
         return {"name": [self.prefix + name for name in step.names], "shared": step.shared, "wait": step.wait}
@@ -155,7 +118,7 @@ class Run:
 
     def disturb(self, step: Step) -> None:
         if step.action == "cut":
-            self.proxy.cut()
+            self.proxy.reconnect(shared_cluster().endpoints)
         elif holds := self.holds(step.names[0]).holds:
             self.may_lose = True
             if step.action == "end session":

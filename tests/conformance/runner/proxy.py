@@ -1,4 +1,4 @@
-"""TCP proxies on loopback that delay, hold back or break connections."""
+"""Forwarders in a process of their own, for both ports of a node."""
 import atexit
 import functools
 import json
@@ -6,7 +6,8 @@ import subprocess
 import sys
 import threading
 from collections.abc import Sequence
-from pathlib import Path
+
+import forwarder
 
 from . import api_ports
 
@@ -16,14 +17,14 @@ _mutex = threading.Lock()
 @functools.cache
 def _server() -> "subprocess.Popen[str]":
     """Starts the process that runs all proxies. In the runner, they would wait for the GIL behind many threads."""
-    server = subprocess.Popen([sys.executable, Path(__file__).with_name("proxy_server.py")], stdin=subprocess.PIPE,
+    server = subprocess.Popen([sys.executable, forwarder.__file__], stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE, text=True, bufsize=1, start_new_session=True)
     atexit.register(server.communicate)
     return server
 
 
 class Proxy:
-    """Forwards connections from `address` to `target`, with a round trip in seconds. Any thread may use it.
+    """Controls a `forwarder.Forwarder` from `address` to `target`, and has its methods. Any thread may use it.
 
     With `has_api`, it does the same between the API ports of these addresses.
     """
@@ -34,23 +35,19 @@ class Proxy:
         self._call("start", [target], round_trip)
 
     def cut(self) -> None:
-        """Holds back all data, as a network does that drops packets. Connections stay open."""
         self._call("cut")
 
     def hide(self) -> None:
-        """Cuts the connections of clients, but not those of other nodes. With TLS, that works only for HTTP clients."""
+        """With TLS, this works only for HTTP clients."""
         self._call("hide")
 
     def restore(self) -> None:
-        """Delivers the data that was held back, and resumes forwarding."""
         self._call("restore")
 
     def balance(self, *targets: str) -> None:
-        """Forwards new connections to each of `targets` in turn."""
         self._call("balance", targets)
 
     def reconnect(self, *targets: str) -> None:
-        """Like `balance`, but also closes the current connections."""
         self._call("reconnect", targets)
 
     def close(self) -> None:
