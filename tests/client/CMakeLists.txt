@@ -51,9 +51,9 @@ function(lockd_compat_test target label table)
     return()
   endif()
   add_test(NAME ${target}/${table} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
-    COMMAND tests/client/compat_test.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} tests/client/compat/${table}.txt)
-  set_tests_properties(${target}/${table} PROPERTIES LABELS ${label} TIMEOUT 300
-    ENVIRONMENT "PYTHONPATH=${CMAKE_SOURCE_DIR}/client/python;PYTHONDONTWRITEBYTECODE=1")
+    COMMAND tests/client/compat_test.py tests/client/compat/${table}.txt)
+  set_tests_properties(${target}/${table} PROPERTIES LABELS ${label} TIMEOUT 300)
+  lockd_use_python_helpers(${target}/${table})
 endfunction()
 
 # A program as its author built it: with nothing but lockd::client.

@@ -10,6 +10,7 @@ usage() {
 }
 (($# == 2)) || usage
 root=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
+export LOCKD_BIN=$1 PYTHONPATH=$root/client/python:$root/tests/support/python PYTHONDONTWRITEBYTECODE=1
 release=$(realpath "$(dirname "$2")")
 out=$(mktemp -d)
 trap 'rm -rf "$out"' EXIT
@@ -44,4 +45,4 @@ EOF
     ;;
   *) usage ;;
 esac
-PATH=$out:$PATH "$root/tests/client/compat_test.py" "$@"
+PATH=$out:$PATH "$root/tests/client/compat_test.py" "$2"

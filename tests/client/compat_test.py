@@ -1,7 +1,7 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Tries on the programs of this build what a released one promised.
 
-    compat_test.py BIN_DIR TABLE
+    LOCKD_BIN=FOLDER PYTHONPATH=ROOT/client/python:ROOT/tests/support/python compat_test.py TABLE
 
 The tables are in compat/, a folder for each release. They are read from the top:
 
@@ -24,7 +24,6 @@ The lines run in an empty folder, with the programs in PATH and in their environ
 """
 
 import contextlib
-import itertools
 import json
 import os
 import signal
@@ -33,30 +32,16 @@ import string
 import subprocess
 import sys
 import tempfile
+import unittest
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from nodes import BIN, Node, free_address
+
 PATIENCE_S = 60  # for one line, on a machine that is busy with other tests
 KINDS: dict[str, type | tuple[type, ...]] = {"string": str, "number": (int, float), "boolean": bool, "null": type(None)}
-
-
-def free_ports() -> Iterator[int]:
-    """Ports that no other test takes: tests/e2e/cluster.cc reserves its own in the same way."""
-    reserved = []
-    for offset in itertools.count(os.getpid() * 61):
-        port = 10_000 + offset % 20_000
-        name = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-        try:
-            name.bind(f"\0lockd-e2e-port-{port}")
-            with socket.socket() as probe:
-                probe.bind(("127.0.0.1", port))
-        except OSError:
-            name.close()
-            continue
-        reserved.append(name)
-        yield port
 
 
 def differences(shape: Any, value: Any, where: str = "") -> Iterator[str]:
@@ -98,17 +83,17 @@ def is_of_kind(kind: str, value: Any) -> bool:
 class Stage:
     """A folder, a node, and the environment in which lines run."""
 
-    def __init__(self, programs: Path, tables: Path, folder: Path) -> None:
-        self.folder = folder
-        self.ports = free_ports()
-        self.silent = socket.create_server(("127.0.0.1", 0))
-        self.node: subprocess.Popen[bytes] | None = None
+    def __init__(self, scope: unittest.TestCase, tables: Path) -> None:
+        self.scope = scope
+        self.folder = Path(scope.enterContext(tempfile.TemporaryDirectory(prefix="lockd_compat_")))
+        self.silent = scope.enterContext(socket.create_server(("127.0.0.1", 0)))
+        self.node: Node | None = None
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("LOCKD_")}
-        self.environment |= {f"P{number}": str(next(self.ports)) for number in range(1, 10)}
+        self.environment |= {f"P{number}": free_address(scope).split(":")[1] for number in range(1, 10)}
         first, second = self.environment["P1"], self.environment["P2"]
         self.environment |= {
             "ADDRESSES": f"--client-listen 127.0.0.1:{first} --peer-listen 127.0.0.1:{second}",
-            "PATH": f"{programs}:{os.environ['PATH']}",
+            "PATH": f"{BIN.resolve()}:{os.environ['PATH']}",
             "SILENT": f"127.0.0.1:{self.silent.getsockname()[1]}",
             "TABLES": str(tables),
         }
@@ -116,14 +101,12 @@ class Stage:
     def start_node(self, number: int, flags: str) -> str:
         """Empty, or why there is none."""
         self.stop_node()
-        client, peer = (f"127.0.0.1:{next(self.ports)}" for _ in range(2))
-        log = self.folder / f"node-{number}.log"
+        client, peer = free_address(self.scope), free_address(self.scope)
         command = f"exec lockd --data-dir node-{number} --client-listen {client} --peer-listen {peer} {flags}"
-        with log.open("wb") as errors:
-            self.node = subprocess.Popen(["sh", "-c", command], cwd=self.folder, env=self.environment, stderr=errors)
+        self.node = Node(self.scope, self.folder, "sh", "-c", command, log=f"node-{number}.log", env=self.environment)
         self.environment |= {"LOCKD_ENDPOINTS": client, "PEER": peer}
         status, _, said = self.run(f"lockctl get any --timeout {PATIENCE_S // 2}s")
-        return "" if status == 0 else said + log.read_text()
+        return "" if status == 0 else said + self.node.log()
 
     def stop_node(self) -> None:
         if self.node is not None:
@@ -200,21 +183,22 @@ def rows_of(table: str) -> list[Row]:
 
 
 def main() -> int:
-    if len(sys.argv) != 3:
+    if len(sys.argv) != 2:
         print(__doc__)
         return 2
-    table = Path(sys.argv[2]).resolve()
+    table = Path(sys.argv[1]).resolve()
     failures = 0
-    with tempfile.TemporaryDirectory(prefix="lockd_compat_") as folder:
-        stage = Stage(Path(sys.argv[1]).resolve(), table.parent, Path(folder))
-        rows = rows_of(table.read_text())
-        try:
-            for row in rows:
-                for problem in row.try_on(stage):
-                    failures += 1
-                    print(f"{table}:{row.number}: {row.line}    {problem}")
-        finally:
-            stage.stop_node()
+    rows = rows_of(table.read_text())
+    scope = unittest.TestCase()
+    try:
+        stage = Stage(scope, table.parent)
+        for row in rows:
+            for problem in row.try_on(stage):
+                failures += 1
+                print(f"{table}:{row.number}: {row.line}    {problem}")
+        stage.stop_node()
+    finally:
+        scope.doCleanups()
     print(f"{len(rows)} lines, {failures} differences from the release")
     return 1 if failures or not rows else 0
 

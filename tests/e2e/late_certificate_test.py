@@ -8,7 +8,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from nodes import BIN, TIMEOUT, eventually, free_address
+from nodes import BIN, TIMEOUT, Node, eventually, free_address
 
 UNIT = Path(__file__).parents[2] / "tools/package/lockd.service"
 # Lets `openssl ca` issue a certificate with a chosen period of validity.
@@ -36,19 +36,8 @@ class LateCertificateTest(unittest.TestCase):
                         "--key=node.key", "--authority=authority.crt", f"--client-listen={free_address(self)}",
                         f"--peer-listen={free_address(self)}"]
 
-    def start(self, environment: dict[str, str] | None = None, terminal: int | None = None) -> subprocess.Popen[bytes]:
-        with open(self.folder / "log", "wb") as log:
-            node = subprocess.Popen(self.command, stderr=terminal or log, cwd=self.folder, env=environment or {})
-        self.addCleanup(node.wait)
-        self.addCleanup(node.kill)
-        return node
-
-    def log(self) -> str:
-        return (self.folder / "log").read_text()
-
-    def await_log(self, node: subprocess.Popen[bytes], text: str) -> None:
-        eventually(lambda: text in self.log() or node.poll() is not None)
-        self.assertIn(text, self.log())
+    def start(self, environment: dict[str, str] | None = None, **options: int) -> Node:
+        return Node(self, self.folder, *self.command, env=environment or {}, **options)
 
     def certificate_valid(self, start: str, end: str) -> bytes:
         for file, text in (("ca.conf", CA_CONFIG), ("index", ""), ("serial", "01\n")):
@@ -82,40 +71,39 @@ class LateCertificateTest(unittest.TestCase):
         for file, content, cause in self.faults():
             self.damage(file, content)
             node = self.start()
-            self.await_log(node, "retrying")
-            self.assertIn(cause, self.log())
+            node.await_log("retrying")
+            self.assertIn(cause, node.log())
             self.repair(file)
-            self.await_log(node, "clients at")
-            node.terminate()
-            self.assertEqual(node.wait(TIMEOUT), 0, self.log())
+            node.await_log("clients at")
+            node.stop()
 
     def test_a_service_manager_gets_a_status_that_the_unit_restarts(self) -> None:
         manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
         manager.bind(str(self.folder / "notify"))
         for file, content, cause in self.faults():
             self.damage(file, content)
-            self.assertEqual(self.start({"NOTIFY_SOCKET": manager.getsockname()}).wait(TIMEOUT), 18, self.log())
-            self.assertIn(cause, self.log())
+            node = self.start({"NOTIFY_SOCKET": manager.getsockname()}).exits(18)
+            self.assertIn(cause, node.log())
             self.repair(file)
         self.assertNotIn("18", UNIT.read_text().split("RestartPreventExitStatus=")[1].splitlines()[0].split())
         self.command.append("--heartbeat=1ms")
-        self.assertEqual(self.start({"NOTIFY_SOCKET": manager.getsockname()}).wait(TIMEOUT), 2, self.log())
+        self.start({"NOTIFY_SOCKET": manager.getsockname()}).exits(2)
 
     def test_a_typo_at_a_terminal_fails_without_retrying(self) -> None:
         screen, terminal = os.openpty()
         self.addCleanup(os.close, screen)
         self.addCleanup(os.close, terminal)
         self.damage("node.crt", None)
-        self.assertEqual(self.start(terminal=terminal).wait(TIMEOUT), 2)
+        self.start(stderr=terminal).exits(2)
         shown = os.read(screen, 4096).decode()
         self.assertIn("node.crt: No such file", shown)
         self.assertNotIn("retrying", shown)
 
     def test_a_typo_in_a_script_is_logged_once_and_ends_with_status_2(self) -> None:
         self.damage("node.crt", None)
-        self.assertEqual(self.start().wait(TIMEOUT), 2)
-        self.assertEqual(self.log().count("retrying"), 1, self.log())
-        self.assertIn("node.crt: No such file", self.log().splitlines()[-1])
+        node = self.start().exits(2)
+        self.assertEqual(node.log().count("retrying"), 1, node.log())
+        self.assertIn("node.crt: No such file", node.log().splitlines()[-1])
 
     def test_a_waiting_node_is_alive_but_not_healthy(self) -> None:
         site = free_address(self)
@@ -129,19 +117,18 @@ class LateCertificateTest(unittest.TestCase):
 
         self.damage("node.crt", None)
         node = self.start()
-        self.await_log(node, "retrying for up to 1h")
+        node.await_log("retrying for up to 1h")
         self.assertEqual([get(path)[0] for path in ("/health/live", "/health", "/metrics")], [200, 503, 503])
         self.assertRegex(get("/health")[1], '"loading".*waiting for its TLS files')
         self.repair("node.crt")
-        self.await_log(node, "clients at")
+        node.await_log("clients at")
         self.assertTrue(eventually(lambda: get("/health")[0] == 200))
 
     def test_sigterm_ends_the_retries(self) -> None:
         self.damage("node.crt", None)
         node = self.start()
-        self.await_log(node, "retrying")
-        node.terminate()
-        self.assertEqual(node.wait(TIMEOUT), 0, self.log())
+        node.await_log("retrying")
+        node.stop()
 
 
 unittest.main()

@@ -9,7 +9,7 @@ import threading
 import unittest
 from pathlib import Path
 
-from nodes import BIN, TIMEOUT, eventually
+from nodes import BIN, TIMEOUT, Node
 
 CLONE_NEWNS, CLONE_NEWNET = 0x00020000, 0x40000000
 UNIT = Path(__file__).parents[2] / "tools/package/lockd.service"
@@ -41,28 +41,13 @@ class OwnMachine(unittest.TestCase):
         run("mount", "--no-mtab", *words)
         self.addCleanup(run, "umount", "--no-mtab", words[-1])
 
-    def start(self, *flags: str, as_service: bool = False) -> subprocess.Popen[bytes]:
+    def start(self, *flags: str, as_service: bool = False) -> Node:
         environment = {**os.environ, "NOTIFY_SOCKET": str(self.folder / "notify")} if as_service else None
-        with open(self.folder / "log", "wb") as log:
-            node = subprocess.Popen([BIN / "lockd", "--data-dir=data", *flags], stderr=log, cwd=self.folder, env=environment)
-        self.addCleanup(node.wait)
-        self.addCleanup(node.kill)
-        return node
-
-    def log(self) -> str:
-        return (self.folder / "log").read_text()
-
-    def await_log(self, node: subprocess.Popen[bytes], text: str) -> None:
-        eventually(lambda: text in self.log() or node.poll() is not None)
-        self.assertIn(text, self.log())
+        return Node(self, self.folder, BIN / "lockd", "--data-dir=data", *flags, env=environment)
 
     def start_and_stop(self, *flags: str) -> str:
         """Returns the log."""
-        node = self.start(*flags)
-        eventually(lambda: "clients at" in self.log() or node.poll() is not None)
-        node.terminate()
-        self.assertEqual(node.wait(TIMEOUT), 0, self.log())
-        return self.log()
+        return self.start(*flags).await_log("clients at").stop().log()
 
 
 class ListenNameTest(OwnMachine):
@@ -90,33 +75,31 @@ class ListenNameTest(OwnMachine):
         threading.Thread(target=serve, daemon=True).start()
 
     def test_the_service_comes_up_when_the_name_server_does(self) -> None:
-        status = self.start(NAMED).wait(TIMEOUT)
-        self.assertEqual(status, 13, self.log())
-        self.assertIn("node.test:7420: no name server responds", self.log())
-        self.assertNotIn(str(status), UNIT.read_text().split("RestartPreventExitStatus=")[1].splitlines()[0].split())
+        node = self.start(NAMED).exits(13)
+        self.assertIn("node.test:7420: no name server responds", node.log())
+        self.assertNotIn(str(node.returncode), UNIT.read_text().split("RestartPreventExitStatus=")[1].splitlines()[0].split())
         self.start_name_server(is_known=True)
         self.assertIn("clients at node.test:7420 (127.0.0.2)", self.start_and_stop(NAMED))
 
     def test_a_name_that_does_not_exist_is_a_bad_flag(self) -> None:
         self.start_name_server(is_known=False)
-        self.assertEqual(self.start(NAMED).wait(TIMEOUT), 2, self.log())
+        self.start(NAMED).exits(2)
 
     def test_a_name_that_does_not_exist_yet_is_retried_or_restarted(self) -> None:
         self.start_name_server(is_known=False)
-        self.assertEqual(self.start(NAMED, as_service=True).wait(TIMEOUT), 18, self.log())
+        self.start(NAMED, as_service=True).exits(18)
         node = self.start(NAMED)
-        self.await_log(node, "node.test:7420: there is no such host; retrying")
+        node.await_log("node.test:7420: there is no such host; retrying")
         self.is_known = True
-        self.await_log(node, "clients at node.test:7420 (127.0.0.2)")
+        node.await_log("clients at node.test:7420 (127.0.0.2)")
 
     def test_a_stop_does_not_wait_for_the_name_server(self) -> None:
         with self.silent_name_server() as server:
             node = self.start(NAMED)
             server.settimeout(TIMEOUT)
             server.recv(512)
-            node.terminate()
-            self.assertEqual(node.wait(TIMEOUT), 0, self.log())
-        self.assertIn("while looking up node.test", self.log())
+            node.stop()
+        self.assertIn("while looking up node.test", node.log())
 
 
 class LateAddressTest(OwnMachine):
@@ -125,17 +108,16 @@ class LateAddressTest(OwnMachine):
     def test_the_node_starts_once_the_address_is_assigned(self) -> None:
         for number, flag in enumerate(self.FLAGS, start=1):
             node = self.start(f"{flag}=10.0.0.{number}:7425")
-            self.await_log(node, f"10.0.0.{number}:7425: no network interface has this address; retrying")
+            node.await_log(f"10.0.0.{number}:7425: no network interface has this address; retrying")
             run("ip", "address", "add", f"10.0.0.{number}/32", "dev", "lo")
-            self.await_log(node, f" at 10.0.0.{number}:7425")
-            node.terminate()
-            self.assertEqual(node.wait(TIMEOUT), 0, self.log())
+            node.await_log(f" at 10.0.0.{number}:7425")
+            node.stop()
 
     def test_a_service_manager_is_asked_for_a_restart(self) -> None:
         ipv6 = ["--http-listen=[fd00::1]:7425", "--http-listen=[fe80::1%eth9]:7425"]
         for flag in [f"{name}=10.0.0.1:7425" for name in self.FLAGS] + ipv6:
-            self.assertEqual(self.start(flag, as_service=True).wait(TIMEOUT), 18, self.log())
-            self.assertIn("no network interface has this address", self.log())
+            node = self.start(flag, as_service=True).exits(18)
+            self.assertIn("no network interface has this address", node.log())
 
 
 class OpenPortsTest(OwnMachine):
@@ -162,8 +144,8 @@ class MountPointTest(OwnMachine):
         self.start_and_stop("--segment-bytes=1MiB")
         files = sorted(data.iterdir())
         new_member = ("--segment-bytes=1MiB", "--node-id=2", "--join=127.0.0.1:7431")
-        self.assertEqual(self.start(*new_member, "--rejoin").wait(TIMEOUT), 12, self.log())
-        self.assertIn("into a subdirectory if it is a mount point), and start without --rejoin", self.log())
+        node = self.start(*new_member, "--rejoin").exits(12)
+        self.assertIn("into a subdirectory if it is a mount point), and start without --rejoin", node.log())
         self.assertEqual(sorted(data.iterdir()), files)
 
         (data / "old").mkdir()

@@ -11,7 +11,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from nodes import BIN, TIMEOUT, eventually, free_address
+from nodes import BIN, TIMEOUT, Node, eventually, free_address
 
 DRILL = Path(__file__).parents[2] / "tools/package/lockd-restore-drill"
 TLS = "Jo's $tls"
@@ -47,13 +47,10 @@ class Operator(unittest.TestCase):
 
     def start(self, *words, environment=None):
         self.logs += 1
-        log = self.folder / f"log{self.logs}"
-        with open(log, "wb") as output:
-            process = subprocess.Popen(words, cwd=self.folder, env={**self.shell, **(environment or {})}, stderr=output)
-        process.log = log.read_text
-        self.addCleanup(process.wait)
-        self.addCleanup(process.terminate)
-        return process
+        node = Node(self, self.folder, *words, log=f"log{self.logs}", env={**self.shell, **(environment or {})})
+        self.addCleanup(node.wait)
+        self.addCleanup(node.terminate)  # If the process is lockctl, it then ends its command.
+        return node
 
     def start_pasted(self, line, environment=None):
         return self.start("bash", "-c", f"exec {line}", environment=environment)
@@ -65,10 +62,6 @@ class Operator(unittest.TestCase):
     def await_log(self, process, pattern):
         eventually(lambda: re.search(pattern, process.log()) or process.poll() is not None)
         return self.find(pattern, process.log())
-
-    def stop(self, node):
-        node.terminate()
-        self.assertEqual(node.wait(TIMEOUT), 0, node.log())
 
 
 class ClusterTest(Operator):
@@ -116,7 +109,7 @@ class ClusterTest(Operator):
         self.await_voter(3, self.start_pasted(self.add(2, with_token)))
         self.lockctl("health", "--endpoint", self.clients[2], environment=with_token)
 
-        self.stop(second)
+        second.stop()
         self.assertTrue(eventually(lambda: "member_down" in self.attempt("lockctl", "status", "--json").stdout))
         mistyped = self.attempt("lockctl", "member", "remove", "3")
         self.assertEqual(mistyped.returncode, 4, mistyped.stderr)
@@ -143,7 +136,7 @@ class ClusterTest(Operator):
         self.await_log(joiner, "(accepts only TLS; start the connecting node with --certificate)")
 
     def test_salvage_and_restore(self):
-        self.stop(self.first)
+        self.first.stop()
         salvaged = self.succeed("lockd", "salvage", "data 0", "backup", "--accept-lost-grants")
         self.assertIn("--peers", self.paste(self.find(r"see (lockd restore --help)", salvaged)))
         # The three nodes get their settings from flags, from variables and from a file.
@@ -165,7 +158,7 @@ class ClusterTest(Operator):
 
     def test_a_restore_in_the_shell_of_an_administrator(self):
         self.lockctl("snapshot", "save", "backup")
-        self.stop(self.first)
+        self.first.stop()
         settings = {"node-id": "1", "peers": f"1={self.peers[0]}", **dict(zip(("certificate", "key", "authority"), NODE_TLS[1::2]))}
         (self.folder / "my.conf").write_text("".join(f'{name} = "{value}"\n' for name, value in settings.items()))
         for number, environment in enumerate((self.exported, {})):
@@ -174,7 +167,7 @@ class ClusterTest(Operator):
             node = self.start_pasted(self.find(r"(?m)^  (lockd .*)$", restored), self.exported)
             self.await_log(node, "(clients at)")
             self.lockctl("lock", "a", "--", "true")
-            self.stop(node)
+            node.stop()
         without_file = self.succeed("lockd", "restore", "backup", "--data-dir=other")
         self.assertIn("--certificate /etc/lockd/node.crt", without_file)
         self.assertNotIn("admin", without_file)
@@ -191,7 +184,7 @@ class ClusterTest(Operator):
             self.assertEqual(list(self.folder.glob("*.old-*")), [])
 
         refuse(10, "in use", "backup", *flags, "--move-aside")
-        self.stop(self.first)
+        self.first.stop()
         refuse(12, "--move-aside", "backup", *flags)
         refuse(2, "--peers", "backup", *flags[:-1], "--move-aside")
         refuse(14, "policy.toml", "policy.toml", *flags, "--move-aside")

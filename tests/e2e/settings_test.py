@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 import pki
-from nodes import BIN, TIMEOUT, Cluster, eventually, free_address
+from nodes import BIN, TIMEOUT, Cluster, Node, eventually, free_address
 from setting_cases import setting_cases
 
 del os.environ["LOCKD_BIN"]  # A node would warn of it.
@@ -93,13 +93,10 @@ class NewNodeTest(unittest.TestCase):
     def test_the_node_starts_with_the_same_warning_and_the_released_meaning(self):
         checked = self.check(f"metric-prefixes = jobs/ billing/ ; a/\n{HTTP}")
         self.assertIn('metric-prefixes = "jobs/ billing/" ', checked.stdout)
-        log = self.folder / "log"
-        node = self.enterContext(subprocess.Popen(self.command, cwd=self.folder, stderr=self.enterContext(log.open("w"))))
-        self.addCleanup(node.kill)
-        self.assertTrue(eventually(lambda: "clients at" in log.read_text()), log.read_text())
+        node = Node(self, self.folder, *self.command).await_log("clients at")
         for cause in ("is one prefix", "; starts a comment"):
             self.assertIn(cause, checked.stderr)
-            self.assertIn(cause, log.read_text())
+            self.assertIn(cause, node.log())
 
     def test_durations_follow_the_common_grammar(self):
         units = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000}

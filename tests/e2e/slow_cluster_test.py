@@ -23,10 +23,6 @@ class FarCluster(Cluster):
 
 
 class SlowClusterTest(unittest.TestCase):
-    def kill(self, cluster, node):
-        cluster.nodes[node].kill()
-        cluster.nodes[node].wait()
-
     def expect_grant(self, cluster):
         self.assertTrue(eventually(lambda: cluster.lockctl("lock", "--ttl=60s", "x", "--", "true").returncode == 0),
                         [cluster.log(node) for node in cluster.nodes])
@@ -36,7 +32,7 @@ class SlowClusterTest(unittest.TestCase):
         leader = cluster.leader()
         for node in set(cluster.nodes) - {leader}:
             self.enterContext(slow_syncs(cluster.nodes[node], 0.7))
-        self.kill(cluster, leader)
+        cluster.kill(leader)
         self.expect_grant(cluster)
 
     def test_nodes_connect_and_elect_with_round_trips_of_700_ms(self):
@@ -44,8 +40,8 @@ class SlowClusterTest(unittest.TestCase):
         cluster = FarCluster(self, 3, SMALL)
         leader = cluster.leader()
         links.round_trip = 0.7
-        self.kill(cluster, leader)
-        self.kill(cluster, (leader + 1) % 3)
+        cluster.kill(leader)
+        cluster.kill((leader + 1) % 3)
         cluster.start(leader)
         self.expect_grant(cluster)
 

@@ -18,7 +18,7 @@ import unittest
 from pathlib import Path
 
 import pki
-from nodes import BIN, TIMEOUT, eventually
+from nodes import BIN, TIMEOUT, Node, eventually
 
 CGROUP = Path(sys.argv.pop()) / f"lockd-test-{os.getpid()}"
 PACKAGE = Path(__file__).resolve().parents[2] / "tools/package"
@@ -134,13 +134,11 @@ class SystemdTest(unittest.TestCase):
         systemctl("reload", "lockd")
         self.await_log("SIGHUP received")
 
-        folder = self.enterContext(tempfile.TemporaryDirectory())
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for number in (2, 3):
-            other = subprocess.Popen(["lockd", f"--node-id={number}", f"--data-dir={folder}/{number}", f"--peers={PEERS}",
-                                      f"--client-listen=127.0.0.{number}:7420", f"--peer-listen=127.0.0.{number}:7421",
-                                      "--segment-bytes=1MiB"], env=ENVIRONMENT, stderr=subprocess.DEVNULL)
-            self.addCleanup(other.wait)
-            self.addCleanup(other.kill)
+            Node(self, folder, "lockd", f"--node-id={number}", f"--data-dir={number}", f"--peers={PEERS}",
+                 f"--client-listen=127.0.0.{number}:7420", f"--peer-listen=127.0.0.{number}:7421", "--segment-bytes=1MiB",
+                 log=f"log{number}", env=ENVIRONMENT)
         statuses = ("node 1 is the leader", "node 1 follows node 2", "node 1 follows node 3")
         self.await_shown("StatusText", *statuses)
         self.cut_power()

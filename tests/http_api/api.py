@@ -173,22 +173,14 @@ class Caller:
         return connection
 
 
-class Cluster(nodes.Cluster):
+class Cluster(nodes.ApiCluster):
     def __init__(self, test, size, *flags):
-        self.apis = [nodes.free_address(test) for _ in range(size)]
         super().__init__(test, size, "--segment-bytes=1MiB", *flags)
-
-    def start(self, node, *flags, **more):
-        super().start(node, f"--api-listen={self.apis[node]}", *flags, **more)
 
     def roles(self):
         """Returns the leader and then the followers."""
         leader = self.leader()
         return [(leader + step) % len(self.apis) for step in range(len(self.apis))]
-
-    def kill(self, node):
-        self.nodes[node].kill()
-        self.nodes[node].wait()
 
     def sessions(self):
         return json.loads(self.ask("sessions", "--json"))

@@ -6,8 +6,8 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from nodes import TIMEOUT
-from replicas import COMMANDS, RELEASED, Cluster, Replica
+from nodes import TIMEOUT, ApiCluster
+from replicas import COMMANDS, RELEASED, Replica
 
 PERIODS = 200
 LANGUAGES = [*COMMANDS, RELEASED]
@@ -15,7 +15,7 @@ LANGUAGES = [*COMMANDS, RELEASED]
 
 class PeriodsTest(unittest.TestCase):
     def test_each_period_succeeds_once(self):
-        self.cluster = Cluster(self, 3, "--segment-bytes=1MiB")
+        self.cluster = ApiCluster(self, 3, "--segment-bytes=1MiB")
         self.running = threading.Lock()
         self.successes = collections.Counter()
         self.results = [[] for _ in range(PERIODS)]

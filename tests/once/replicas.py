@@ -13,7 +13,6 @@ import sys
 import tempfile
 from pathlib import Path
 
-import nodes
 from nodes import BIN, TIMEOUT
 
 HERE = Path(__file__).resolve().parent
@@ -33,14 +32,6 @@ RELEASED = "0.4.0"  # in place of a language: the Python client of that version
 RELEASED_CLIENT = tempfile.TemporaryDirectory()
 subprocess.run(["sh", "-c", 'git archive 577785c:client/python lockd | tar -x -C "$0"', RELEASED_CLIENT.name],
                cwd=HERE.parents[1], check=True)
-
-
-class Cluster(nodes.Cluster):
-    def prepare(self):
-        self.apis = [nodes.free_address(self._test) for _ in self.endpoints]
-
-    def start(self, node):
-        super().start(node, f"--api-listen={self.apis[node]}")
 
 
 class Replica:

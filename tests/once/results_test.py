@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import lockd
-from nodes import TIMEOUT, eventually
-from replicas import COMMANDS, HOUR, RELEASED, Cluster, Replica
+from nodes import TIMEOUT, ApiCluster, eventually
+from replicas import COMMANDS, HOUR, RELEASED, Replica
 
 LONGEST_KEY = "p" * (1024 - len("job/done/"))
 # Each row is one call. Its situation is a method of Results, which runs before the call, or with the prefix `then` while the
@@ -50,7 +50,7 @@ def now_ms():
 class Results(unittest.TestCase):
     def check(self, language):
         try:
-            self.language, self.cluster = language, Cluster(self, 1, "--segment-bytes=1MiB")
+            self.language, self.cluster = language, ApiCluster(self, 1, "--segment-bytes=1MiB")
             self.client = self.enterContext(lockd.Client(self.cluster.endpoints, ttl=TIMEOUT, timeout=TIMEOUT))
             self.replica, self.old_host = Replica(self, self.cluster, language), Replica(self, self.cluster, RELEASED)
             for case in CASES:

@@ -37,12 +37,16 @@ function(lockd_script_test name label)
   endif()
 endfunction()
 
-# lockd_python_test(NAME LABEL ARGUMENT... [NEEDS need...]): NAME_test.py of this folder, with the Python client from the
-# sources.
+# lockd_use_python_helpers(TEST): lets the test import the Python client and tests/support/python, and start nodes.
+function(lockd_use_python_helpers test)
+  set(path ${PROJECT_SOURCE_DIR}/client/python:${PROJECT_SOURCE_DIR}/tests/support/python)
+  set_tests_properties(${test} PROPERTIES ENVIRONMENT
+    "PYTHONPATH=${path};PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
+endfunction()
+
+# lockd_python_test(NAME LABEL ARGUMENT... [NEEDS need...]): NAME_test.py of this folder.
 function(lockd_python_test name label)
   cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME folder)
-  set(path ${PROJECT_SOURCE_DIR}/client/python:${PROJECT_SOURCE_DIR}/tests/support/python)
   lockd_script_test(${folder}/${name} ${label} /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${ARGN})
-  set_tests_properties(${folder}/${name} PROPERTIES ENVIRONMENT
-    "PYTHONPATH=${path};PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
+  lockd_use_python_helpers(${folder}/${name})
 endfunction()

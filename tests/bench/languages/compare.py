@@ -64,15 +64,11 @@ class Bench:
     def __init__(self, scope: unittest.TestCase, options: argparse.Namespace) -> None:
         import nodes  # It reads LOCKD_BIN on import.
 
-        class Cluster(nodes.Cluster):
-            def start(self, node: int) -> None:
-                super().start(node, f"--api-listen={apis[node]}")
-
         self.nodes = nodes
         self.scope = scope
         self.options = options
-        self.apis = apis = [nodes.free_address(scope) for _ in range(3)]
-        self.cluster = Cluster(scope, 3)
+        self.cluster = nodes.ApiCluster(scope, 3)
+        self.apis = self.cluster.apis
         self.endpoints = f"--endpoints={','.join(self.cluster.endpoints)}"
 
     def start_etcd(self) -> tuple[list[str], str]:

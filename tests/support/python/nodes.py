@@ -14,6 +14,7 @@ import time
 import unittest
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any, Self
 
 import lockd
 from environment import remove_lockd_variables
@@ -58,6 +59,39 @@ def free_address(test: unittest.TestCase) -> str:
         return "%s:%d" % address
 
 
+class Node(subprocess.Popen[bytes]):
+    """Runs a command that starts lockd in `folder`, until the end of the test. Its errors are appended to the file `log`.
+
+    Most tests need only a Cluster. This class is for those that write the whole command line. `options` go to Popen.
+    """
+
+    def __init__(self, test: unittest.TestCase, folder: Path, *command: str | Path, log: str = "log", **options: Any) -> None:
+        self._test = test
+        self._log = folder / log
+        with open(self._log, "ab") as errors:
+            self._log_start = errors.tell()
+            super().__init__(command, cwd=folder, **{"stderr": errors, **options})
+        test.addCleanup(self.wait)
+        test.addCleanup(self.kill)
+
+    def log(self) -> str:
+        """Returns the log since the start of this process."""
+        return self._log.read_bytes()[self._log_start:].decode()
+
+    def await_log(self, text: str) -> Self:
+        eventually(lambda: text in self.log() or self.poll() is not None)
+        self._test.assertIn(text, self.log())
+        return self
+
+    def exits(self, status: int) -> Self:
+        self._test.assertEqual(self.wait(TIMEOUT), status, self.log())
+        return self
+
+    def stop(self) -> Self:
+        self.terminate()
+        return self.exits(0)
+
+
 class Cluster:
     """Nodes and lockctl run in `folder`."""
 
@@ -66,7 +100,7 @@ class Cluster:
         self._flags = flags
         self.folder = Path(test.enterContext(tempfile.TemporaryDirectory()))
         self.endpoints, self.peers, self.sites = ([free_address(test) for _ in range(size)] for _ in range(3))
-        self.nodes: dict[int, subprocess.Popen[bytes]] = {}
+        self.nodes: dict[int, Node] = {}
         self.prepare()
         for node in range(size):
             self.start(node)
@@ -86,15 +120,16 @@ class Cluster:
         by_name = {word.split("=")[0]: word for word in words}
         if "--join" in by_name or "--peers=" in flags:
             del by_name["--peers"]
-        with open(self.folder / f"log{node}", "ab") as log, open(self.folder / f"output{node}", "ab") as output:
-            self.nodes[node] = subprocess.Popen([(programs or BIN) / "lockd", *by_name.values()], stdout=output, stderr=log,
-                                                cwd=self.folder)
-        self._test.addCleanup(self.nodes[node].wait)
-        self._test.addCleanup(self.nodes[node].kill)
+        with open(self.folder / f"output{node}", "ab") as output:
+            self.nodes[node] = Node(self._test, self.folder, (programs or BIN) / "lockd", *by_name.values(), log=f"log{node}",
+                                    stdout=output)
 
     def stop(self, node: int) -> None:
-        self.nodes[node].terminate()
-        self._test.assertEqual(self.nodes[node].wait(TIMEOUT), 0, self.log(node))
+        self.nodes[node].stop()
+
+    def kill(self, node: int) -> None:
+        self.nodes[node].kill()
+        self.nodes[node].wait()
 
     def restore(self, node: int, backup: str) -> str:
         """Replaces a single node with a restored one, and returns the report of the restore."""
@@ -107,6 +142,7 @@ class Cluster:
         return report
 
     def log(self, node: int) -> str:
+        """Returns the log of all runs of the node."""
         return (self.folder / f"log{node}").read_text()
 
     def newest_segment(self, node: int) -> Path:
@@ -166,6 +202,17 @@ def shared_cluster() -> Cluster:
     owner = unittest.TestCase()
     unittest.addModuleCleanup(owner.doCleanups)
     return Cluster(owner, 1, "--segment-bytes=1MiB")
+
+
+class ApiCluster(Cluster):
+    """A cluster that serves the HTTP API at `apis`."""
+
+    def __init__(self, test: unittest.TestCase, size: int, *flags: str) -> None:
+        self.apis = [free_address(test) for _ in range(size)]
+        super().__init__(test, size, *flags)
+
+    def start(self, node: int, *flags: str, programs: Path | None = None) -> None:
+        super().start(node, f"--api-listen={self.apis[node]}", *flags, programs=programs)
 
 
 class SecureCluster(Cluster):
