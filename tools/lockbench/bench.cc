@@ -1,6 +1,7 @@
 #include "tools/lockbench/bench.h"
 
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
@@ -17,6 +18,7 @@
 #include <string>
 #include <system_error>
 #include <utility>
+#include <vector>
 
 #include <lockd/client.h>
 #include "absl/strings/str_cat.h"
@@ -32,11 +34,9 @@
 #include "tools/lockbench/load/held_locks.h"
 #include "tools/lockbench/load/idle_load.h"
 #include "tools/lockbench/load/thread_load.h"
-#include "tools/lockbench/measure/loop_lag.h"
 #include "tools/lockbench/measure/meter.h"
 #include "tools/lockbench/measure/node_poll.h"
 #include "tools/lockbench/process_info.h"
-#include "tools/lockbench/progress.h"
 #include "tools/lockbench/report.h"
 #include "tools/lockbench/server_cost.h"
 
@@ -51,6 +51,111 @@ using std::chrono::seconds;
 // What the end may cost beyond the time asked for.
 constexpr milliseconds kLookTimeout{5'000};
 constexpr milliseconds kCloseTimeout{2'000};
+
+// Measures the worst delay of lockbench's own event loop, using a timer. Replies suffer the same
+// delay, which would otherwise look like latency of the cluster.
+class LoopLag {
+ public:
+  explicit LoopLag(asio::io_context& context) : timer_(context) {}
+
+  void Start() {
+    timer_.expires_after(milliseconds(20));
+    timer_.async_wait([this](const boost::system::error_code& error) {
+      if (error) return;
+      Look();
+      Start();
+    });
+  }
+
+  // Returns the longest lag since Start.
+  [[nodiscard]] std::chrono::nanoseconds Stop() {
+    Look();
+    timer_.cancel();
+    return longest_;
+  }
+
+ private:
+  void Look() { longest_ = std::max(longest_, Clock::now() - timer_.expiry()); }
+
+  asio::steady_timer timer_;
+  std::chrono::nanoseconds longest_{0};
+};
+
+// Prints status lines to stderr during a run. On a terminal, each line overwrites the previous one.
+// With --timeline, the measurement prints one table row per interval instead.
+class Progress {
+ public:
+  Progress(const Arguments& arguments, Meter& meter)
+      : arguments_(arguments), meter_(meter), is_terminal_(isatty(STDERR_FILENO) == 1) {}
+
+  void ShowHeld(uint64_t acquired) {
+    ShowLine(absl::StrFormat("%d of %d locks are held", acquired, arguments_.held));
+  }
+
+  void Begin(Clock::time_point now) {
+    began_ = now;
+    last_shown_ = now;
+    cycles_shown_ = meter_.cycles();
+    EndLine();
+    if (arguments_.timeline) TableStream() << IntervalHeading() << std::flush;
+  }
+
+  // Prints the rate and the latencies since the last call or, with --timeline, the intervals that
+  // have ended since.
+  void Show(Clock::time_point now) {
+    const LatencySummary recent = meter_.TakeRecent();
+    if (arguments_.timeline) {
+      ShowIntervals(now);
+      return;
+    }
+    const std::chrono::duration<double> since_last = now - std::exchange(last_shown_, now);
+    const std::chrono::duration<double> since_begin = now - began_;
+    const uint64_t cycles = meter_.cycles() - std::exchange(cycles_shown_, meter_.cycles());
+    const std::string latencies =
+        recent.count > 0 ? absl::StrFormat("p50 %d us, p99 %d us, ", recent.p50_us, recent.p99_us)
+                         : "";
+    ShowLine(absl::StrFormat("%4.0f s of %d: %.0f cycles/s, %s%d errors", since_begin.count(),
+                             arguments_.seconds, static_cast<double>(cycles) / since_last.count(),
+                             latencies, meter_.errors()));
+  }
+
+  // Call this after the meter has ended its measurement.
+  void End(Clock::time_point now) {
+    EndLine();
+    if (arguments_.timeline) ShowIntervals(now);
+  }
+
+ private:
+  // The timeline table is part of the text report. With --json, stdout is reserved for the JSON.
+  [[nodiscard]] std::ostream& TableStream() const {
+    return arguments_.json ? std::cerr : std::cout;
+  }
+
+  void ShowLine(const std::string& line) {
+    std::cerr << (is_terminal_ ? absl::StrFormat("\r%-79s", line) : line + "\n") << std::flush;
+    is_line_open_ = is_terminal_;
+  }
+
+  void EndLine() {
+    if (std::exchange(is_line_open_, false)) std::cerr << '\n';
+  }
+
+  void ShowIntervals(Clock::time_point now) {
+    const std::vector<Interval>& intervals = meter_.IntervalsAt(now);
+    std::string rows;
+    while (intervals_shown_ < intervals.size()) rows += ToText(intervals[intervals_shown_++]);
+    TableStream() << rows << std::flush;
+  }
+
+  const Arguments& arguments_;
+  Meter& meter_;
+  const bool is_terminal_;
+  bool is_line_open_ = false;
+  Clock::time_point began_;
+  Clock::time_point last_shown_;
+  uint64_t cycles_shown_ = 0;
+  size_t intervals_shown_ = 0;
+};
 
 // Phases, each begun by the end of the one before, or by Ctrl-C:
 //

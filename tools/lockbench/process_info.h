@@ -6,9 +6,6 @@
 
 #include <cstdint>
 #include <ctime>
-#include <filesystem>
-
-#include "protocol/base/system.h"
 
 namespace lockd::lockbench {
 
@@ -18,11 +15,6 @@ namespace lockd::lockbench {
   timespec time{};
   if (clock_getcpuclockid(pid, &clock) == 0) clock_gettime(clock, &time);
   return time.tv_sec * 1'000'000'000 + time.tv_nsec;
-}
-
-// Returns the path of the running executable, or an empty path if /proc is not mounted.
-[[nodiscard]] inline std::filesystem::path OwnProgram() {
-  return sys::OwnProgram();
 }
 
 }  // namespace lockd::lockbench

@@ -10,13 +10,13 @@ lockd_library(lockd_compare_system
   DEPS lockd_base Threads::Threads)
 
 lockd_library(lockd_compare_drivers
-  SOURCES drivers/bare_driver.cc drivers/callers.cc drivers/ceiling_driver.cc drivers/driver.cc drivers/etcd_driver.cc
+  SOURCES drivers/bare_driver.cc drivers/ceiling_driver.cc drivers/driver.cc drivers/etcd_driver.cc
           drivers/lockd_driver.cc drivers/lockd_raw_driver.cc drivers/postgres_driver.cc drivers/redis_driver.cc
           drivers/zookeeper_driver.cc
   DEPS lockd_client lockd_compare_system lockd_proto absl::flat_hash_map)
 
 lockd_library(lockd_compare
-  SOURCES ceiling/log.cc ceiling/node.cc command_line.cc comparison.cc folder.cc
+  SOURCES ceiling/log.cc ceiling/node.cc command_line.cc folder.cc
           measure/loads.cc measure/process.cc measure/servers.cc measure/services.cc measure/thread_cycles.cc
           measure/workloads.cc
   DEPS lockd_compare_drivers lockd_compare_results lockd_lockbench absl::time)

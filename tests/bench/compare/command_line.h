@@ -7,8 +7,8 @@
 #include <string>
 #include <variant>
 
-#include "tools/cli/options.h"
 #include "tests/bench/compare/plan.h"
+#include "tools/cli/options.h"
 
 namespace lockd::compare {
 

@@ -1,8 +1,75 @@
 #include "tools/lockbench/load/cycle_load.h"
 
 #include "absl/strings/str_cat.h"
+#include "tools/lockbench/load/schedule.h"
 
 namespace lockd::lockbench {
+
+// Starts cycles according to a Schedule, each on an idle logical client. While no client is idle,
+// the backlog grows. Idle clients are used round-robin, so that a low rate still uses all connections.
+class CycleLoad::OpenLoop {
+ public:
+  OpenLoop(boost::asio::io_context& context, const Arguments& arguments, CycleLoad& load)
+      : fresh_schedule_(arguments.rate, arguments.backlog),
+        schedule_(fresh_schedule_),
+        load_(load),
+        timer_(context) {
+    for (uint32_t client = 0; client < arguments.in_flight; ++client) idle_.push_back(client);
+  }
+
+  // Calling Start again discards the backlog and the counts.
+  void Start(Clock::time_point now) {
+    is_running_ = true;
+    is_timer_set_ = false;  // any pending timer belongs to the old schedule
+    schedule_ = fresh_schedule_;
+    start_ = now;
+    BeginWhatIsDue(now);
+  }
+
+  void Stop() {
+    is_running_ = false;
+    timer_.cancel();
+  }
+
+  void AddIdle(uint32_t client, Clock::time_point now) {
+    idle_.push_back(client);
+    BeginWhatIsDue(now);
+  }
+
+  [[nodiscard]] ScheduleCounts CountsAt(Clock::time_point now) const {
+    return schedule_.CountsAt(now - start_);
+  }
+
+ private:
+  void BeginWhatIsDue(Clock::time_point now) {
+    if (!is_running_) return;
+    while (!idle_.empty()) {
+      const std::optional<Schedule::Time> due = schedule_.Take(now - start_);
+      if (!due.has_value()) break;
+      const uint32_t client = idle_.front();
+      idle_.pop_front();
+      load_.meter_.Began(now - (start_ + *due));
+      load_.Acquire(client, start_ + *due, now);
+    }
+    if (idle_.empty() || is_timer_set_) return;
+    is_timer_set_ = true;
+    timer_.expires_at(start_ + schedule_.next());
+    timer_.async_wait([this](const boost::system::error_code& error) {
+      if (error) return;
+      is_timer_set_ = false;
+      BeginWhatIsDue(Clock::now());
+    });
+  }
+
+  const Schedule fresh_schedule_;
+  Schedule schedule_;
+  CycleLoad& load_;
+  boost::asio::steady_timer timer_;
+  Clock::time_point start_;
+  std::deque<uint32_t> idle_;
+  bool is_running_ = false;
+  bool is_timer_set_ = false;
+};
 
 CycleLoad::CycleLoad(boost::asio::io_context& context, Client& client, const Arguments& arguments,
                      Meter& meter, std::string prefix, uint64_t seed)
@@ -17,13 +84,10 @@ CycleLoad::CycleLoad(boost::asio::io_context& context, Client& client, const Arg
       keys_(arguments.in_flight * locks_per_request_),
       hold_timer_(context) {
   if (arguments.workload == Workload::kContended) ledger_.emplace(arguments.keys);
-  if (arguments.rate == 0) return;
-  open_loop_.emplace(context, arguments,
-                     [this](uint32_t idle, Clock::time_point due, Clock::time_point now) {
-                       meter_.Began(now - due);
-                       Acquire(idle, due, now);
-                     });
+  if (arguments.rate > 0) open_loop_ = std::make_unique<OpenLoop>(context, arguments, *this);
 }
+
+CycleLoad::~CycleLoad() = default;
 
 void CycleLoad::Open(absl::AnyInvocable<void(absl::Status)> done) {
   sessions_.Open(std::move(done));
@@ -32,7 +96,7 @@ void CycleLoad::Open(absl::AnyInvocable<void(absl::Status)> done) {
 void CycleLoad::Start() {
   is_running_ = true;
   const Clock::time_point now = Clock::now();
-  if (open_loop_.has_value()) {
+  if (open_loop_ != nullptr) {
     open_loop_->Start(now);
     return;
   }
@@ -41,23 +105,23 @@ void CycleLoad::Start() {
 
 void CycleLoad::Stop(absl::AnyInvocable<void()> done) {
   is_running_ = false;
-  if (open_loop_.has_value()) open_loop_->Stop();
+  if (open_loop_ != nullptr) open_loop_->Stop();
   hold_timer_.cancel();
   sessions_.Close(std::move(done));
 }
 
 void CycleLoad::RestartSchedule(Clock::time_point now) {
-  if (open_loop_.has_value()) open_loop_->Start(now);
+  if (open_loop_ != nullptr) open_loop_->Start(now);
 }
 
 ScheduleCounts CycleLoad::ScheduleCountsAt(Clock::time_point now) const {
-  return open_loop_.has_value() ? open_loop_->CountsAt(now) : ScheduleCounts{};
+  return open_loop_ != nullptr ? open_loop_->CountsAt(now) : ScheduleCounts{};
 }
 
 // ---- A cycle
 
 void CycleLoad::GoOn(uint32_t client, Clock::time_point now) {
-  if (open_loop_.has_value()) {
+  if (open_loop_ != nullptr) {
     open_loop_->AddIdle(client, now);
   } else {
     Acquire(client, now, now);

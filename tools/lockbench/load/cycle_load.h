@@ -11,6 +11,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -21,7 +22,6 @@
 #include "tools/lockbench/arguments.h"
 #include "tools/lockbench/load/key_chooser.h"
 #include "tools/lockbench/load/load.h"
-#include "tools/lockbench/load/open_loop.h"
 #include "tools/lockbench/load/sessions.h"
 #include "tools/lockbench/measure/key_ledger.h"
 #include "tools/lockbench/measure/meter.h"
@@ -33,6 +33,7 @@ class CycleLoad final : public Load {
   // Every lock name starts with `prefix`, which should be short and unique to this run.
   CycleLoad(boost::asio::io_context& context, Client& client, const Arguments& arguments,
             Meter& meter, std::string prefix, uint64_t seed);
+  ~CycleLoad() override;
 
   void Open(absl::AnyInvocable<void(absl::Status)> done) override;
   void Start() override;
@@ -41,6 +42,7 @@ class CycleLoad final : public Load {
   [[nodiscard]] ScheduleCounts ScheduleCountsAt(Clock::time_point now) const override;
 
  private:
+  class OpenLoop;
   // The cycle that a logical client has in progress.
   struct Cycle {
     LockMode mode = LockMode::kExclusive;
@@ -83,8 +85,8 @@ class CycleLoad final : public Load {
   Meter& meter_;
   KeyChooser chooser_;
   Sessions sessions_;
-  std::optional<OpenLoop> open_loop_;
-  std::optional<KeyLedger> ledger_;  // only if clients share keys
+  std::unique_ptr<OpenLoop> open_loop_;  // only with --rate
+  std::optional<KeyLedger> ledger_;      // only if clients share keys
 
   std::vector<Cycle> cycles_;   // by client
   std::vector<uint64_t> keys_;  // the keys of each cycle in cycles_

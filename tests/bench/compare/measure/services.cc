@@ -11,10 +11,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "protocol/base/check.h"
+#include "protocol/base/system.h"
 #include "tests/bench/compare/ceiling/node.h"
 #include "tests/bench/compare/drivers/system.h"
 #include "tests/bench/compare/measure/process.h"
-#include "tools/lockbench/process_info.h"
 
 namespace lockd::compare {
 namespace {
@@ -205,8 +205,9 @@ Words PrepareNode(const Target& target, const Cluster& cluster, size_t node,
 }
 
 Words LockCommand(Kind kind, const Words& endpoints, const std::string& key) {
-  return {kind == Kind::kEtcd ? FindProgram("etcdctl")
-                              : lockbench::OwnProgram().replace_filename("lockctl").string(),
+  return {kind == Kind::kEtcd
+              ? FindProgram("etcdctl")
+              : std::filesystem::path(sys::OwnProgram()).replace_filename("lockctl").string(),
           "--endpoints=" + absl::StrJoin(endpoints, ","),
           "lock",
           key,

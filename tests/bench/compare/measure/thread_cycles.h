@@ -8,15 +8,33 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <thread>
 #include <vector>
 
+#include <lockd/blocking_client.h>
 #include "absl/status/status.h"
 #include "protocol/base/mutex.h"
-#include "tests/bench/compare/drivers/callers.h"
+#include "tests/bench/compare/drivers/driver.h"
 #include "tools/lockbench/latency_recorder.h"
 
 namespace lockd::compare {
+
+// The blocking lock calls of one thread. It holds at most one lock at a time.
+class Caller {
+ public:
+  virtual ~Caller() = default;
+
+  virtual absl::Status Acquire(const std::string& key) = 0;
+  virtual absl::Status Release(const std::string& key) = 0;
+};
+
+// `driver` must be open, with DriverOptions::is_blocking.
+[[nodiscard]] std::unique_ptr<Caller> NewDriverCaller(std::unique_ptr<Driver> driver);
+// Waits for the reply to each release, as the callers of the other services do.
+[[nodiscard]] std::unique_ptr<Caller> NewSessionCaller(BlockingSession session);
+// Uses Lockable, whose unlock() does not wait for the reply.
+[[nodiscard]] std::unique_ptr<Caller> NewLockableCaller(BlockingSession session);
 
 class ThreadCycles {
  public:
