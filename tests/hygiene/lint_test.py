@@ -92,6 +92,8 @@ class Lint(unittest.TestCase):
         self.repository.commit(good_cc=GOOD)
         self.repository.write("tests/untyped.py", "import os\ndef helper(argument):\n    return argument\n")
         self.assertIn("==== pyflakes3 tests/untyped.py", self.expect(1, "1 with findings", "HEAD"))
+        self.repository.write("tests/bench/untyped.py", "def helper(argument):\n    return argument\n")
+        self.assertIn("==== mypy tests/bench/untyped.py", self.expect(1, "2 with findings", "HEAD"))
 
     def test_by_default_every_change_since_the_release_counts(self) -> None:
         self.repository.commit(released_cc=BAD, touched_cc=BAD)
