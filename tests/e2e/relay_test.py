@@ -1,5 +1,4 @@
 """Tests lockctl against real nodes of which it can reach only some."""
-import asyncio
 import contextlib
 import json
 import os
@@ -51,17 +50,17 @@ class Link(Forwarder):
     def intercept(self, requests, replies):
         replied, is_asked = 0, False
 
-        async def pass_requests():
+        def pass_requests():
             nonlocal is_asked
-            async for data in requests:
+            for data in requests:
                 is_asked = True
                 if replied > 10_000 and self.after_long_reply:
-                    await asyncio.to_thread(self.after_long_reply.pop())
+                    self.after_long_reply.pop()()
                 yield data
 
-        async def pass_replies():
+        def pass_replies():
             nonlocal replied, is_asked
-            async for data in replies:
+            for data in replies:
                 self.exchanges += is_asked
                 replied, is_asked = replied + len(data), False
                 yield data

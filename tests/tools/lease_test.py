@@ -50,8 +50,8 @@ class Relay(Forwarder):
         self.has_struck.set()
         return True
 
-    async def disturb(self, stream):
-        async for frame in frames(stream):
+    def disturb(self, stream):
+        for frame in frames(stream):
             if not self.strikes(frame):
                 yield frame
             elif self.is_executed:
@@ -64,8 +64,8 @@ class FormingRelay(Relay):
     def __init__(self, test):
         super().__init__(test, HELLO, is_executed=True)
 
-    async def disturb(self, stream):
-        async for frame in frames(stream):
+    def disturb(self, stream):
+        for frame in frames(stream):
             if self.strikes(frame):
                 rest = frame[8:] + b"\x20\0"  # The last value of field 4 counts.
                 length = (8 + len(rest)).to_bytes(4, "little")

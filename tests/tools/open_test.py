@@ -1,6 +1,6 @@
 """Tests lockctl's open with an acquire, if the network delays or loses it. Each test runs in a thread of its own."""
-import asyncio
 import signal
+import threading
 from concurrent.futures import Future
 
 from forwarder import HEADER_BYTES, Stream, frames
@@ -16,28 +16,28 @@ class DelayingRelay(Relay):
 
     def __init__(self, test: LockctlTest) -> None:
         self.drops_other_opens = False
-        self._may_deliver: Future[None] = Future()
+        self._may_deliver = threading.Event()
         self._late_reply: Future[bytes] = Future()
         super().__init__(test, wire.OPEN, is_executed=False)
 
     def intercept(self, requests: Stream, replies: Stream) -> tuple[Stream, Stream]:
         is_delayed = False
 
-        async def pass_requests() -> Stream:
+        def pass_requests() -> Stream:
             nonlocal is_delayed
-            async for frame in frames(requests):
+            for frame in frames(requests):
                 if frame[8] == wire.OPEN and OpenSessionRequest.FromString(frame[HEADER_BYTES:]).HasField("acquire"):
                     is_delayed = True
                     self.has_struck.set()
-                    await asyncio.wrap_future(self._may_deliver)
+                    self._may_deliver.wait()
                     yield frame
-                    await asyncio.wrap_future(self._late_reply)
+                    self._late_reply.result(TIMEOUT)
                     return
                 if frame[8] != wire.OPEN or not self.drops_other_opens:
                     yield frame
 
-        async def pass_replies() -> Stream:
-            async for frame in frames(replies):
+        def pass_replies() -> Stream:
+            for frame in frames(replies):
                 if not is_delayed:
                     yield frame
                 elif not self._late_reply.done():
@@ -47,7 +47,7 @@ class DelayingRelay(Relay):
 
     def deliver(self) -> bool:
         """Returns whether the node has executed the open."""
-        self._may_deliver.set_result(None)
+        self._may_deliver.set()
         reply = OpenSessionReply.FromString(self._late_reply.result(TIMEOUT))
         return bool(reply.session_id or reply.HasField("acquire"))
 

@@ -7,41 +7,28 @@
 As a program, it runs forwarders for another process. It reads one call from each line of its input, as the JSON array
 [address, method, argument...], and writes a line when that is done. The method "start" creates a forwarder.
 """
-import asyncio
+import collections
 import contextlib
-import functools
 import itertools
 import json
+import select
+import socket
 import sys
 import threading
-from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
-from typing import Any, Self
+import time
+from collections.abc import Iterator, Sequence
+from typing import Self
 
 from lockd.lock_pb2 import ClientHello
 
 HEADER_BYTES = 16
-Stream = AsyncIterator[bytes]
+Stream = Iterator[bytes]
 
 
-@functools.cache
-def _shared_loop() -> asyncio.AbstractEventLoop:
-    loop = asyncio.new_event_loop()
-    threading.Thread(target=loop.run_forever, daemon=True).start()
-    return loop
-
-
-def _on_loop(method: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:
-    """Turns a coroutine into a method that runs it in the forwarder's thread, and waits for it."""
-    @functools.wraps(method)
-    def call(self: "Forwarder", *arguments: object, **options: object) -> None:
-        asyncio.run_coroutine_threadsafe(method(self, *arguments, **options), self._loop).result()
-    return call
-
-
-async def frames(stream: Stream) -> Stream:
+def frames(stream: Stream) -> Stream:
     """Splits a stream without TLS into whole frames."""
     pending = b""
-    async for data in stream:
+    for data in stream:
         pending += data
         while len(pending) >= max(HEADER_BYTES, length := int.from_bytes(pending[:4], "little")):
             yield pending[:length]
@@ -51,22 +38,24 @@ async def frames(stream: Stream) -> Stream:
 class Forwarder:
     """Forwards the connections to `address` to each of `targets` in turn, with a round trip in seconds.
 
-    Any thread may use it. Subclasses can override `intercept` and `is_from_node`, which run on an event loop that all
-    forwarders share.
+    Any thread may use it. Subclasses can override `intercept` and `is_from_node`. Each direction of a connection has a
+    thread, because an event loop in a busy test process waits for the GIL so often that clients time out.
     """
 
     def __init__(self, targets: Sequence[str], round_trip: float = 0, address: str = "127.0.0.1:0") -> None:
         self.accepted = 0  # connections so far
-        self.clients = 0  # connections that are being forwarded, except those of nodes
-        self._targets = itertools.cycle(targets)
+        self.clients: set[socket.socket] = set()  # connections that are being forwarded, except those of nodes
         self._round_trip = round_trip
-        self._is_open = asyncio.Event()
-        self._is_open.set()
+        self._changed = threading.Condition()  # guards the next five
+        self._targets = itertools.cycle(targets)
+        self._is_cut = False
         self._passes_nodes = False
         self._drops = False
-        self._connections: set[asyncio.Task[None]] = set()
-        self._loop = _shared_loop()
-        self._listen(address)
+        self._connections: set[socket.socket] = set()
+        self._listener = socket.create_server(_split(address))
+        self.address = "%s:%d" % self._listener.getsockname()
+        self._acceptor = threading.Thread(target=self._accept, daemon=True)
+        self._acceptor.start()
 
     def __enter__(self) -> Self:
         return self
@@ -74,41 +63,39 @@ class Forwarder:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    @_on_loop
-    async def cut(self, drops: bool = False) -> None:
+    def cut(self, drops: bool = False) -> None:
         """Holds back all data, as a network does that loses packets. Connections stay open.
 
         With `drops`, the data is discarded, and its connection stays silent until one end closes it.
         """
-        self._passes_nodes, self._drops = False, drops
-        self._is_open.clear()
+        self._set_fault(is_cut=True, drops=drops)
 
-    @_on_loop
-    async def hide(self, drops: bool = False) -> None:
+    def hide(self, drops: bool = False) -> None:
         """Cuts the connections of clients, but not those of other nodes."""
-        self._passes_nodes, self._drops = True, drops
-        self._is_open.clear()
+        self._set_fault(is_cut=True, drops=drops, passes_nodes=True)
 
-    @_on_loop
-    async def restore(self) -> None:
+    def restore(self) -> None:
         """Delivers the data that was held back, and resumes forwarding."""
-        self._is_open.set()
+        self._set_fault(is_cut=False)
 
-    @_on_loop
-    async def balance(self, targets: Sequence[str]) -> None:
+    def balance(self, targets: Sequence[str]) -> None:
         """Forwards new connections to each of `targets` in turn."""
-        self._targets = itertools.cycle(targets)
+        with self._changed:
+            self._targets = itertools.cycle(targets)
 
-    @_on_loop
-    async def reconnect(self, targets: Sequence[str]) -> None:
+    def reconnect(self, targets: Sequence[str]) -> None:
         """Like `balance`, but also closes the current connections."""
-        self._targets = itertools.cycle(targets)
-        await self._disconnect()
+        with self._changed:
+            self.balance(targets)
+            while self._connections:
+                _shut_down(self._connections.pop())
+            self._changed.notify_all()
 
-    @_on_loop
-    async def close(self) -> None:
-        self._server.close()
-        await self._disconnect()
+    def close(self) -> None:
+        _shut_down(self._listener)
+        self._acceptor.join()
+        self._listener.close()
+        self.reconnect([])
 
     def intercept(self, requests: Stream, replies: Stream) -> tuple[Stream, Stream]:
         """Returns the data to deliver for one connection. The end of either stream closes the connection."""
@@ -119,91 +106,112 @@ class Forwarder:
         length = int.from_bytes(first_data[:4], "little")
         return length <= len(first_data) and ClientHello.FromString(first_data[HEADER_BYTES:length]).relayed_by != 0
 
-    @_on_loop
-    async def _listen(self, address: str) -> None:
-        host, port = address.split(":")
-        self._server = await asyncio.start_server(self._accept, host, int(port))
-        self.address: str = "%s:%d" % self._server.sockets[0].getsockname()
+    def _set_fault(self, is_cut: bool, drops: bool = False, passes_nodes: bool = False) -> None:
+        with self._changed:
+            self._is_cut, self._drops, self._passes_nodes = is_cut, drops, passes_nodes
+            self._changed.notify_all()
 
-    async def _disconnect(self) -> None:
-        for connection in self._connections:
-            connection.cancel()
-        await asyncio.gather(*self._connections, return_exceptions=True)
-
-    def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self.accepted += 1
-        connection = asyncio.create_task(self._serve(reader, writer))
-        self._connections.add(connection)
-        connection.add_done_callback(self._connections.discard)
-        connection.add_done_callback(lambda _: writer.close())
-
-    async def _serve(self, client_reader: asyncio.StreamReader, client_writer: asyncio.StreamWriter) -> None:
-        await asyncio.sleep(self._round_trip)  # On a real network, the TCP handshake takes this long.
-        try:
-            first_data = await client_reader.read(65536)
-        except OSError:
-            return
-        peer = client_writer.get_extra_info("peername")  # It is None if the client has reset the connection.
-        if not first_data or not peer:
-            return
-        is_node = self.is_from_node(first_data, peer[1])
-        is_broken = False
-
-        async def passes() -> bool:
-            nonlocal is_broken
-            if not self._is_open.is_set() and not (is_node and self._passes_nodes):
-                if self._drops:
-                    is_broken = True
-                else:
-                    await self._is_open.wait()
-            return not is_broken
-
-        async def delayed(chunks: asyncio.Queue[tuple[float, bytes]]) -> Stream:
+    def _accept(self) -> None:
+        with contextlib.suppress(OSError):
             while True:
-                due, data = await chunks.get()
-                if due > self._loop.time():
-                    await asyncio.sleep(due - self._loop.time())
-                may_pass = await passes()
-                if not data:
+                client, (_, port) = self._listener.accept()
+                with self._changed:
+                    self.accepted += 1
+                    self._connections.add(client)
+                threading.Thread(target=self._serve, args=(client, port), daemon=True).start()
+
+    def _serve(self, client: socket.socket, port: int) -> None:
+        if self._round_trip:
+            time.sleep(self._round_trip)  # On a real network, the TCP handshake takes this long.
+        with client:
+            with contextlib.suppress(OSError):
+                if first_data := client.recv(65536, socket.MSG_PEEK):
+                    self._forward(client, self.is_from_node(first_data, port))
+            with self._changed:
+                self._connections.discard(client)
+                self.clients.discard(client)
+
+    def _forward(self, client: socket.socket, is_node: bool) -> None:
+        has_lost_data = False
+
+        def is_cut() -> bool:
+            return self._is_cut and not (is_node and self._passes_nodes)
+
+        def await_passage() -> bool:
+            """Waits while data is held back. Returns False if the forwarder has closed the connection."""
+            nonlocal has_lost_data
+            with self._changed:
+                self._changed.wait_for(lambda: not is_cut() or self._drops or client not in self._connections)
+                has_lost_data = has_lost_data or is_cut()
+                return client in self._connections
+
+        def passing(source: socket.socket) -> Stream:
+            for data in _receive(source, self._round_trip / 2):
+                if not await_passage() or not data:
                     return
-                if may_pass:
+                if not has_lost_data:
                     yield data
 
-        await passes()
-        host, port = next(self._targets).split(":")
-        try:
-            node_reader, node_writer = await asyncio.open_connection(host, int(port))
-        except OSError:
-            return
-        from_client: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue()
-        from_node: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue()
-        from_client.put_nowait(self._with_due_time(first_data))
-        requests, replies = self.intercept(delayed(from_client), delayed(from_node))
-        self.clients += not is_node
-        try:
-            await asyncio.gather(self._receive(client_reader, from_client), self._deliver(requests, node_writer),
-                                 self._receive(node_reader, from_node), self._deliver(replies, client_writer))
-        finally:
-            self.clients -= not is_node
-            node_writer.close()
+        with self._changed:
+            if not await_passage():
+                return
+            target = next(self._targets)
+        with socket.create_connection(_split(target)) as node:
+            if not is_node:
+                self.clients.add(client)
+            for end in (client, node):
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            requests, replies = self.intercept(passing(client), passing(node))
+            sender = threading.Thread(target=_send, args=(requests, node), daemon=True)
+            sender.start()
+            _send(replies, client)
+            sender.join()
 
-    def _with_due_time(self, data: bytes) -> tuple[float, bytes]:
-        return self._loop.time() + self._round_trip / 2, data
 
-    async def _receive(self, reader: asyncio.StreamReader, chunks: asyncio.Queue[tuple[float, bytes]]) -> None:
-        """An empty chunk ends the stream."""
-        with contextlib.suppress(OSError):
-            while data := await reader.read(65536):
-                chunks.put_nowait(self._with_due_time(data))
-        chunks.put_nowait(self._with_due_time(b""))
+def _split(address: str) -> tuple[str, int]:
+    host, port = address.split(":")
+    return host, int(port)
 
-    @staticmethod
-    async def _deliver(stream: Stream, writer: asyncio.StreamWriter) -> None:
-        async for data in stream:
-            if writer.is_closing():
-                break
-            writer.write(data)
-        writer.close()
+
+def _shut_down(end: socket.socket) -> None:
+    """Unlike `close`, this wakes the threads that wait for the socket."""
+    with contextlib.suppress(OSError):
+        end.shutdown(socket.SHUT_RDWR)
+
+
+def _read(source: socket.socket) -> bytes:
+    try:
+        return source.recv(65536)
+    except OSError:
+        return b""
+
+
+def _receive(source: socket.socket, delay: float) -> Stream:
+    """Yields each chunk `delay` seconds after its arrival. The last chunk is empty."""
+    if not delay:
+        yield from iter(lambda: _read(source), b"")
+        yield b""
+        return
+    chunks: collections.deque[tuple[float, bytes]] = collections.deque()
+    poller = select.poll()
+    poller.register(source, select.POLLIN)
+    is_open = True
+    while is_open or chunks:
+        if chunks and chunks[0][0] <= time.monotonic():
+            yield chunks.popleft()[1]
+        elif poller.poll(max(0, chunks[0][0] - time.monotonic()) * 1000 if chunks else None):
+            data = _read(source)
+            chunks.append((time.monotonic() + delay, data))
+            if not data:
+                poller.unregister(source)
+                is_open = False
+
+
+def _send(stream: Stream, sink: socket.socket) -> None:
+    with contextlib.suppress(OSError):
+        for data in stream:
+            sink.sendall(data)
+    _shut_down(sink)
 
 
 def main() -> None:
