@@ -70,7 +70,8 @@ class Node(subprocess.Popen[bytes]):
         self._log = folder / log
         with open(self._log, "ab") as errors:
             self._log_start = errors.tell()
-            super().__init__(command, cwd=folder, **{"stderr": errors, **options})
+            options.setdefault("stderr", errors)
+            super().__init__(command, cwd=folder, **options)
         test.addCleanup(self.wait)
         test.addCleanup(self.kill)
 
