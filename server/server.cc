@@ -19,6 +19,7 @@
 #include "protocol/base/exit_status.h"
 #include "protocol/tls/node_certificate.h"
 #include "server/draw_id.h"
+#include "server/http/channel.h"
 #include "server/ignored_settings.h"
 #include "server/known_log.h"
 #include "server/logging/log.h"
