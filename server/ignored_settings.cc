@@ -15,8 +15,8 @@
 #include "consensus/storage/recovery.h"
 #include "consensus/storage/snapshot/snapshot_file_reader.h"
 #include "server/logging/log.h"
-#include "server/node/members/configurations.h"
-#include "server/node/members/unknown_peers.h"
+#include "server/node/peers/configurations.h"
+#include "server/node/peers/unknown_peers.h"
 #include "server/origin_file.h"
 #include "server/state/snapshot/snapshot_loader.h"
 

@@ -7,7 +7,6 @@
 #include "protocol/base/check.h"
 #include "protocol/base/text.h"
 #include "protocol/metrics.h"
-#include "protocol/problems.h"
 #include "protocol/view/json.h"
 
 namespace lockd {
@@ -78,11 +77,10 @@ std::vector<NodeProblem> ProblemsOf(const NodeStatus& node) {
   if (reports_problems) return node.problems;
   std::vector<NodeProblem> problems;
   if (node.digest_alarms > 0) {
-    problems.push_back({std::string(ProblemId("states_differ").code()),
-                        "the nodes had different states, and no majority agreed"});
+    problems.push_back({"states_differ", "the nodes had different states, and no majority agreed"});
   }
   if (node.disk_is_low) {
-    problems.push_back({std::string(ProblemId("disk_low").code()),
+    problems.push_back({"disk_low",
                         "disk space is low; as the leader, this node refuses new sessions and "
                         "acquires"});
   }

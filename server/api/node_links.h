@@ -28,7 +28,7 @@
 #include "protocol/base/mutex.h"
 #include "server/api/exchange.h"
 #include "server/net/inner_client.h"
-#include "server/node/access/credentials.h"
+#include "server/node/credentials.h"
 
 namespace lockd::api {
 

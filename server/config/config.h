@@ -69,7 +69,7 @@ struct Config {
   uint64_t snapshot_log_bytes = 256 * 1024 * 1024;
   // The default is low because a faster snapshot delays the log's syncs, and with them every grant.
   uint64_t snapshot_bytes_per_s = 16 * 1024 * 1024;
-  // With less free space than this the node takes no new work (server/node/disk_space.h); 0: never.
+  // With less free space than this the node takes no new work (server/node/health/disk_space.h); 0: never.
   uint64_t disk_reserve_bytes = 256 * 1024 * 1024;
   int64_t slow_disk_ms = 100;
   uint64_t feature_level_max = state::kFeatureLevelMax;

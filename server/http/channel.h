@@ -14,7 +14,7 @@
 #include <string>
 
 #include "protocol/tls/tls_codec.h"
-#include "server/node/access/credentials.h"
+#include "server/node/credentials.h"
 
 namespace lockd::http {
 

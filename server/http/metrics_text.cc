@@ -11,7 +11,7 @@
 #include "absl/strings/strip.h"
 #include "protocol/base/text.h"
 #include "protocol/latencies.h"
-#include "protocol/problems.h"
+#include "server/node/health/problems.h"
 
 namespace lockd::http {
 namespace {

@@ -21,7 +21,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/status/statusor.h"
 #include "protocol/opcode.h"
-#include "server/node/access/credentials.h"
+#include "server/node/credentials.h"
 #include "server/node/diagnostics.h"
 
 namespace lockd::http {

@@ -12,7 +12,6 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/base/text.h"
 #include "protocol/client_messages.h"
-#include "protocol/problems.h"
 #include "protocol/tls/token.h"
 #include "protocol/view/event_json.h"
 #include "protocol/view/job_json.h"
@@ -24,6 +23,7 @@
 #include "server/http/metrics_text.h"
 #include "server/http/page_files.h"
 #include "server/http/replies.h"
+#include "server/node/health/problems.h"
 
 namespace lockd::http {
 namespace {

@@ -11,9 +11,9 @@
 
 #include "absl/base/thread_annotations.h"
 #include "protocol/base/mutex.h"
-#include "protocol/problems.h"
 #include "server/logging/audit_log.h"
 #include "server/monitors/tracked_file_system.h"
+#include "server/node/health/problems.h"
 
 namespace lockd {
 

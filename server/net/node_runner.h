@@ -36,7 +36,7 @@
 #include "protocol/base/time.h"
 #include "server/net/address_probes.h"
 #include "server/net/client_connections.h"
-#include "server/net/disk_watch.h"
+#include "server/net/disk_monitor.h"
 #include "server/net/fallback_thread.h"
 #include "server/net/handshakes.h"
 #include "server/net/inner_client.h"

@@ -1,6 +1,6 @@
 // RelayConnections holds the connections on which this node forwards the requests of clients
 // to the leader, one connection per client. The node decides when to open and close them
-// (server/node/requests/relays.h).
+// (server/node/clients/relays.h).
 //
 // A relay to the peer port begins with a preface, before TLS. The leader then treats it as a client
 // connection from the start, so no crowd of relays takes the places or the handshake thread of the

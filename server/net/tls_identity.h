@@ -22,9 +22,9 @@
 #include "absl/status/status.h"
 #include "protocol/base/mutex.h"
 #include "protocol/metrics.h"
-#include "protocol/problems.h"
 #include "protocol/tls/node_files.h"
 #include "protocol/tls/tls_context.h"
+#include "server/node/health/problems.h"
 #include "server/node/types.h"
 
 namespace lockd::net {

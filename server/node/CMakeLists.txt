@@ -1,74 +1,78 @@
 lockd_library(lockd_node
   SOURCES
-    cluster_clock.cc
     context.cc
-    disk_space.cc
-    group_commit.cc
-    leader_watch.cc
-    log_writer.cc
     node.cc
-    node_impl.cc
     outbox.cc
-    proposer.cc
-    slow_disk.cc
-    write_depth.cc
-    startup.cc
-    timing.cc
-    access/caller.cc
-    access/connection_quota.cc
-    access/gate.cc
-    access/journal.cc
-    access/message_fields.cc
-    access/policy_changes.cc
-    access/policy_override.cc
-    access/tree_claims.cc
+    payload_scan.cc
+    status.cc
+    clients/client_links.cc
+    clients/intake.cc
+    clients/relays.cc
+    clients/access/caller.cc
+    clients/access/connection_quota.cc
+    clients/access/gate.cc
+    clients/access/journal.cc
+    clients/access/message_fields.cc
+    clients/access/policy_changes.cc
+    clients/access/policy_override.cc
+    clients/access/quota_gate.cc
+    clients/access/tenants.cc
+    clients/access/tree_claims.cc
+    clients/access/usage_requests.cc
+    clients/history/change_history.cc
+    clients/history/hold_monitor.cc
+    clients/history/last_ends.cc
+    clients/history/lock_tally.cc
+    clients/history/recent_events.cc
+    clients/history/watch_index.cc
+    clients/history/watch_page.cc
+    clients/history/watch_requests.cc
+    clients/history/watches.cc
+    clients/requests/answers.cc
+    clients/requests/command_requests.cc
+    clients/requests/contended_search.cc
+    clients/requests/failed_requests.cc
+    clients/requests/folders.cc
+    clients/requests/freshness.cc
+    clients/requests/group_commit.cc
+    clients/requests/keep_alive_collector.cc
+    clients/requests/lock_wire.cc
+    clients/requests/operator_notes.cc
+    clients/requests/pending_requests.cc
+    clients/requests/reads.cc
     health/client_addresses.cc
+    health/digest_monitor.cc
+    health/digest_watch.cc
+    health/disk_space.cc
     health/follower_progress.cc
-    health/health_monitor.cc
+    health/health.cc
+    health/leader_watch.cc
     health/limit_problems.cc
     health/member_liveness.cc
-    access/quota_gate.cc
-    access/tenants.cc
-    access/usage_requests.cc
-    history/change_history.cc
-    history/hold_monitor.cc
-    history/last_ends.cc
-    history/recent_events.cc
-    history/lock_tally.cc
-    members/configurations.cc
-    members/feature_levels.cc
-    members/founding_search.cc
-    members/hand_over.cc
-    members/leader_choice.cc
-    members/member_changes.cc
-    members/membership.cc
-    members/unknown_peers.cc
+    health/slow_disk.cc
     peers/address_book.cc
+    peers/configurations.cc
     peers/dial_policy.cc
-    peers/digest_monitor.cc
-    peers/digest_watch.cc
     peers/digest_wire.cc
     peers/formation.cc
     peers/peer_delays.cc
     peers/peer_links.cc
+    peers/peers.cc
     peers/raft_wire.cc
-    requests/answers.cc
-    requests/client_links.cc
-    requests/command_requests.cc
-    requests/contended_search.cc
-    requests/failed_requests.cc
-    requests/freshness.cc
-    requests/intake.cc
-    requests/keep_alive_collector.cc
-    requests/lock_wire.cc
-    requests/operator_notes.cc
-    requests/payload_scan.cc
-    requests/pending_requests.cc
-    requests/folders.cc
-    requests/reads.cc
-    requests/relays.cc
-    requests/setting_changes.cc
-    requests/status.cc
+    peers/unknown_peers.cc
+    replication/cluster_clock.cc
+    replication/feature_levels.cc
+    replication/founding_search.cc
+    replication/hand_over.cc
+    replication/leader_choice.cc
+    replication/log_writer.cc
+    replication/member_changes.cc
+    replication/proposer.cc
+    replication/replication.cc
+    replication/setting_changes.cc
+    replication/startup.cc
+    replication/timing.cc
+    replication/write_depth.cc
     snapshots/snapshot_backup.cc
     snapshots/snapshot_files.cc
     snapshots/snapshot_load.cc
@@ -76,9 +80,5 @@ lockd_library(lockd_node
     snapshots/snapshot_sender.cc
     snapshots/snapshot_taker.cc
     snapshots/snapshots.cc
-    watches/watch_index.cc
-    watches/watch_page.cc
-    watches/watch_requests.cc
-    watches/watches.cc
   DEPS lockd_jobs lockd_raft lockd_state lockd_proto lockd_protocol lockd_tls absl::btree absl::flat_hash_map absl::str_format)
 lockd_often_run(lockd_node)

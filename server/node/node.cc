@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/node/node_impl.h"
+#include "server/node/replication/replication.h"
 
 namespace lockd::node {
 

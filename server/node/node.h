@@ -39,10 +39,10 @@
 #include "protocol/base/time.h"
 #include "protocol/frame.h"
 #include "protocol/metrics.h"
-#include "protocol/problems.h"
-#include "server/node/access/credentials.h"
+#include "server/node/credentials.h"
 #include "server/node/diagnostics.h"
 #include "server/node/health/client_addresses.h"
+#include "server/node/health/problems.h"
 #include "server/node/types.h"
 #include "server/state/lock_database.h"
 #include "server/state/types.h"
@@ -73,7 +73,7 @@ class Node {
   void OnClientUntrusted(ConnectionId connection, absl::string_view message);
   // Largest frame that the decoder of this connection may accept now (hello first).
   [[nodiscard]] size_t ClientFrameBytesMax(ConnectionId connection) const;
-  // Backpressure (requests/intake.h). The driver asks before it reads from a connection and before
+  // Backpressure (clients/intake.h). The driver asks before it reads from a connection and before
   // it delivers a frame, and pauses the connection if the result is false. Before each OnTime, it
   // resumes the connections that NextClientToResume returns, one after the other. A driver that
   // never asks may deliver any frame, but its iterations have no bound.

@@ -30,7 +30,7 @@ namespace lockd::node {
 // Names of connections within one node; the driver counts up from 1 and never re-uses one.
 using ConnectionId = StrongInt<struct ConnectionIdTag>;
 using PeerLinkId = StrongInt<struct PeerLinkIdTag>;
-// A connection to the leader on which the node passes on what one client asks (requests/relays.h).
+// A connection to the leader on which the node passes on what one client asks (clients/relays.h).
 // The node names it.
 using RelayId = StrongInt<struct RelayIdTag>;
 

@@ -14,7 +14,7 @@
 #include "consensus/storage/recovery.h"
 #include "consensus/storage/start.h"
 #include "server/known_log.h"
-#include "server/node/members/configurations.h"
+#include "server/node/peers/configurations.h"
 #include "server/recovery/snapshot_file.h"
 #include "server/state/digest_text.h"
 #include "server/state/lock_database.h"

@@ -24,7 +24,7 @@ class AlertsTest(unittest.TestCase):
         self.assertEqual(set(re.findall(r"alertname: (\w+), exp_alerts: \[\]", cases)), rules)
 
     def test_the_manual_lists_every_problem_with_its_alert_and_http_status(self) -> None:
-        effects = dict(re.findall(r'\{"(\w+)", ProblemEffect::k(\w+)\}', (ROOT / "protocol/problems.h").read_text()))
+        effects = dict(re.findall(r'\{"(\w+)", ProblemEffect::k(\w+)\}', (ROOT / "server/node/health/problems.h").read_text()))
         self.assertTrue(effects)
         rules = RULES.read_text()
         for codes in re.findall(r'code=~?"([\w|]+)"', rules):

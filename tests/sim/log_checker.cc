@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "protocol/base/check.h"
-#include "server/node/members/configurations.h"
+#include "server/node/peers/configurations.h"
 #include "server/state/command.h"
 #include "server/state/invariants/invariants.h"
 #include "server/state/lock_changes.h"

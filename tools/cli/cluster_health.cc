@@ -13,8 +13,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "protocol/base/text.h"
-#include "protocol/problems.h"
 #include "protocol/view/node_json.h"
+#include "server/node/health/problems.h"
 
 namespace lockd::cli {
 namespace {

@@ -13,7 +13,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "server/node/context.h"
-#include "server/node/leader_watch.h"
+#include "server/node/health/leader_watch.h"
 #include "server/node/peers/peer_links.h"
 
 namespace lockd::node {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "protocol/problems.h"
+#include "server/node/health/problems.h"
 #include "server/state/lock_database.h"
 
 namespace lockd::node {

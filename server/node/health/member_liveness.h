@@ -18,7 +18,7 @@
 #include "protocol/base/time.h"
 #include "protocol/lock.pb.h"
 #include "server/node/context.h"
-#include "server/node/leader_watch.h"
+#include "server/node/health/leader_watch.h"
 #include "server/node/peers/peer_links.h"
 
 namespace lockd::node {

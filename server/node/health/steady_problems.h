@@ -15,7 +15,7 @@
 #include <string>
 
 #include "protocol/base/time.h"
-#include "protocol/problems.h"
+#include "server/node/health/problems.h"
 
 namespace lockd::node {
 

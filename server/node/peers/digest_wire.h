@@ -13,8 +13,8 @@
 #include "absl/status/statusor.h"
 #include "consensus/raft/types.h"
 #include "protocol/frame.h"
+#include "server/node/health/digest_watch.h"
 #include "server/node/outbox.h"
-#include "server/node/peers/digest_watch.h"
 #include "server/node/types.h"
 
 namespace lockd::node {

@@ -19,7 +19,7 @@
 #include "protocol/base/random.h"
 #include "protocol/base/time.h"
 #include "protocol/raft.pb.h"
-#include "server/node/recent_delays.h"
+#include "server/node/peers/recent_delays.h"
 #include "server/node/types.h"
 
 namespace lockd::node {

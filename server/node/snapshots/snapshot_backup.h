@@ -31,10 +31,10 @@
 #include "protocol/base/time.h"
 #include "protocol/frame.h"
 #include "protocol/lock.pb.h"
-#include "server/node/access/gate.h"
+#include "server/node/clients/access/gate.h"
+#include "server/node/clients/client_links.h"
+#include "server/node/clients/requests/pending_requests.h"
 #include "server/node/context.h"
-#include "server/node/requests/client_links.h"
-#include "server/node/requests/pending_requests.h"
 #include "server/node/snapshots/snapshot_pace.h"
 #include "server/node/snapshots/snapshot_taker.h"
 

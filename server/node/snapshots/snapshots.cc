@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "server/node/members/configurations.h"
+#include "server/node/peers/configurations.h"
 
 namespace lockd::node {
 

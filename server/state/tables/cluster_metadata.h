@@ -2,7 +2,7 @@
 // settings, members and access policy.
 //
 // The class applies the commands that change them. It stores the policy, but does not enforce it:
-// the leader checks rights before it proposes (server/node/access/gate.h), and limit_checks.h
+// the leader checks rights before it proposes (server/node/clients/access/gate.h), and limit_checks.h
 // checks the quotas.
 //
 // Threading: pure value.

@@ -5,21 +5,21 @@ lockd_library(lockd_node_env SOURCES node_env.cc node_env_relays.cc snapshots/sn
 lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
   SOURCES
     housekeeping_test.cc
-    cluster_clock_test.cc
+    replication/cluster_clock_test.cc
     peers/dial_policy_test.cc
-    peers/digest_watch_test.cc
-    disk_space_test.cc
+    health/digest_watch_test.cc
+    health/disk_space_test.cc
     outbox_test.cc
     peers/formation_test.cc
-    group_commit_test.cc
+    clients/requests/group_commit_test.cc
     health/health_monitor_test.cc
-    history/hold_monitor_test.cc
-    history/last_ends_test.cc
-    leader_watch_test.cc
-    members/feature_levels_test.cc
-    members/hand_over_test.cc
-    members/leader_choice_test.cc
-    members/member_changes_test.cc
+    clients/history/hold_monitor_test.cc
+    clients/history/last_ends_test.cc
+    health/leader_watch_test.cc
+    replication/feature_levels_test.cc
+    replication/hand_over_test.cc
+    replication/leader_choice_test.cc
+    replication/member_changes_test.cc
     node_client_test.cc
     node_digest_test.cc
     node_disk_test.cc
@@ -41,20 +41,20 @@ lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
     refounding_test.cc
     snapshots/snapshot_backup_test.cc
     snapshots/snapshot_transfer_test.cc
-    requests/hold_marks_test.cc
-    requests/intake_test.cc
-    requests/list_budget_test.cc
-    requests/lock_wire_test.cc
-    requests/open_and_acquire_test.cc
-    requests/operators_test.cc
-    requests/relays_test.cc
-    requests/setting_changes_test.cc
-    requests/shared_locks_test.cc
-    requests/stale_read_test.cc
-    requests/standby_test.cc
-    watches/node_watch_test.cc
-    watches/watches_test.cc
-    write_policy_test.cc
-    access/gate_test.cc
-    access/quota_gate_test.cc
+    clients/requests/hold_marks_test.cc
+    clients/intake_test.cc
+    clients/requests/list_budget_test.cc
+    clients/requests/lock_wire_test.cc
+    clients/requests/open_and_acquire_test.cc
+    clients/requests/operators_test.cc
+    clients/relays_test.cc
+    replication/setting_changes_test.cc
+    clients/requests/shared_locks_test.cc
+    clients/requests/stale_read_test.cc
+    clients/standby_test.cc
+    clients/history/node_watch_test.cc
+    clients/history/watches_test.cc
+    replication/write_policy_test.cc
+    clients/access/gate_test.cc
+    clients/access/quota_gate_test.cc
   DEPS lockd_node_env lockd_raft_checks lockd_snapshot_file)

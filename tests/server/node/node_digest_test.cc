@@ -8,7 +8,7 @@
 #include "gtest/gtest.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/raft.pb.h"
-#include "server/node/peers/digest_watch.h"
+#include "server/node/health/digest_watch.h"
 #include "server/state/command.h"
 #include "server/state/digest.h"
 #include "server/state/lock_database.h"

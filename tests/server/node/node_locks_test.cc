@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "server/node/requests/keep_alive_collector.h"
+#include "server/node/clients/requests/keep_alive_collector.h"
 #include "server/state/command.h"
 #include "tests/server/node/node_env.h"
 

@@ -10,7 +10,7 @@
 #include "absl/strings/string_view.h"
 #include "gtest/gtest.h"
 #include "protocol/metrics.h"
-#include "server/node/proposal_pace.h"
+#include "server/node/replication/proposal_pace.h"
 #include "tests/server/node/node_env.h"
 
 namespace lockd::node {

@@ -1,0 +1,117 @@
+#include "server/node/peers/peers.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "protocol/base/check.h"
+#include "protocol/base/exit_status.h"
+#include "server/node/peers/configurations.h"
+#include "server/node/peers/unknown_peers.h"
+#include "server/state/members.h"
+
+namespace lockd::node {
+namespace {
+
+const state::Member* MemberWithId(const std::vector<state::Member>& members, NodeId id) {
+  const auto found = std::find_if(members.begin(), members.end(),
+                                  [id](const auto& member) { return member.node_id == id; });
+  return found == members.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+bool Membership::AdoptFromState() {
+  adopted_ = context_.database->members();
+  adopted_last_id_ = context_.database->last_node_id();
+  LogChanges();
+  const MemberHistory history{.initial = context_.options.bootstrap_members,
+                              .current = ConfigurationOf(adopted_),
+                              .last_id = adopted_last_id_};
+  context_.sole_voter_refusal =
+      SoleVoterRefusal(context_.options.node_id, history, context_.options.address_hints);
+  const Verdict verdict = context_.formation.SetApplied(context_.database->cluster_id(), adopted_,
+                                                        context_.database->last_node_id());
+  switch (verdict.kind) {
+    case Verdict::Kind::kRemoved:
+      removal_message_ = verdict.message;
+      return false;
+    case Verdict::Kind::kFatal:
+      context_.outbox.Die(kExitRemoved, verdict.message);
+      return false;
+    default:
+      return true;
+  }
+}
+
+void Membership::OnStateChanged() {
+  const ClusterId cluster_id = context_.database->cluster_id();
+  if (cluster_id.is_zero()) return;
+  if (cluster_id == context_.formation.cluster_id() && context_.database->members() == adopted_ &&
+      context_.database->last_node_id() == adopted_last_id_) {
+    return;
+  }
+  if (!AdoptFromState()) return;
+  const raft::Raft& raft = *context_.raft;
+  // While a change is in progress, the log is ahead of the state.
+  if (raft.configuration_index() > context_.applied.index) return;
+  if (ConfigurationOf(adopted_) == raft.configuration()) return;
+  LOCKD_CHECK(raft.configuration_index().is_zero(), "after entry ", context_.applied.index,
+              " the state has other members than the configuration of entry ",
+              raft.configuration_index());
+  // A joining node has no configuration until its log reaches the entry that added it.
+  if (context_.formation.joins()) return;
+  context_.outbox.Die(
+      kExitWrongDirectory,
+      absl::StrCat("this node was started with different members than cluster ", cluster_id,
+                   " was formed with; restart it, and it will use the cluster's members"));
+}
+
+void Membership::FollowLog() {
+  const bool has_change = context_.raft->configuration_index() > context_.applied.index;
+  if (!std::exchange(has_unapplied_change_, has_change) && !has_change) return;
+  std::vector<state::Member> added;
+  for (const raft::ConfigurationLog::Placed& placed : context_.raft->configurations().all()) {
+    if (placed.index <= context_.applied.index) continue;
+    for (state::Member& member : AddedBy(placed.change)) added.push_back(std::move(member));
+  }
+  context_.formation.SetAddedInLog(std::move(added));
+}
+
+void Membership::LogChanges() {
+  const std::vector<state::Member> before = std::exchange(logged_, context_.database->members());
+  if (before.empty() || context_.applied.index <= replayed_through_) return;
+  const auto note = [this](const state::Member& member, absl::string_view change) {
+    context_.outbox.Note(absl::StrCat("membership change: node ", member.node_id, " at ",
+                                      member.peer_address, " ", change));
+  };
+  for (const state::Member& member : logged_) {
+    const state::Member* const old = MemberWithId(before, member.node_id);
+    const char* const role = state::RoleName(member.role);
+    if (old == nullptr) {
+      note(member, absl::StrCat("was added with the role ", role));
+      continue;
+    }
+    if (old->role != member.role) note(member, absl::StrCat("now has the role ", role));
+    if (old->peer_address != member.peer_address) note(*old, "is now at " + member.peer_address);
+  }
+  for (const state::Member& member : before) {
+    if (MemberWithId(logged_, member.node_id) == nullptr) note(member, "was removed");
+  }
+}
+
+void Membership::ExitIfExcluded() {
+  if (removal_message_) context_.outbox.Die(kExitRemoved, *removal_message_);
+  // With --feature-level-max, a node behaves like an older version of lockd. Such a version exits
+  // when the cluster's level is too high for it, because it might not understand later entries.
+  const uint32_t level = context_.database->feature_level();
+  if (level <= context_.options.feature_level_max) return;
+  context_.outbox.Die(
+      kExitUsage,
+      absl::StrCat("the cluster is at feature level ", level,
+                   ", which cannot be lowered, but this node was started with --feature-level-max ",
+                   context_.options.feature_level_max, ": start it without that flag"));
+}
+
+}  // namespace lockd::node
