@@ -23,7 +23,7 @@ lockd_library(lockd_snapshot_file
 lockd_library(lockd_server
   SOURCES logging/audit_log.cc descriptor_budget.cc draw_id.cc ignored_settings.cc known_log.cc origin_file.cc
     program.cc recovery/rejoin.cc config/reload.cc recovery/restore.cc recovery/salvage.cc server.cc service_manager.cc
-    monitors/file_monitor.cc monitors/shortage_policy.cc monitors/stop_deadline.cc monitors/tracked_file_system.cc
+    monitors/shortage_policy.cc monitors/tracked_file_system.cc
     start_checks.cc start_retry.cc
   DEPS lockd_api lockd_certificates lockd_config lockd_http lockd_net lockd_output lockd_snapshot_file absl::time spdlog::spdlog nlohmann_json::nlohmann_json)
 lockd_program(lockd SOURCES main.cc DEPS lockd_server)

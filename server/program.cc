@@ -6,10 +6,13 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <csignal>
 #include <functional>
 #include <iostream>
+#include <thread>
+#include <utility>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
@@ -25,7 +28,6 @@
 #include "server/config/reload.h"
 #include "server/draw_id.h"
 #include "server/logging/log.h"
-#include "server/monitors/stop_deadline.h"
 #include "server/recovery/restore.h"
 #include "server/recovery/salvage.h"
 #include "server/server.h"
@@ -114,6 +116,36 @@ void OnHangUps(boost::asio::signal_set& hang_ups, const std::function<void()>& r
     OnHangUps(hang_ups, reload);
   });
 }
+
+// Limits the time from SIGINT or SIGTERM to the end of the process. An orderly stop waits for the
+// disk, which may hang. Exiting without it is safe, because recovery treats that like a crash. The
+// deadline has its own thread, because the main thread may be the one that hangs.
+class StopDeadline {
+ public:
+  // Calls `on_expired` if this object still exists `timeout` after the first signal.
+  StopDeadline(std::chrono::milliseconds timeout, std::function<void()> on_expired)
+      : on_expired_(std::move(on_expired)), signals_(io_, SIGINT, SIGTERM), timer_(io_) {
+    signals_.async_wait(
+        [this, timeout](const boost::system::error_code& /*error*/, int /*signal*/) {
+          timer_.expires_after(timeout);
+          timer_.async_wait([this](const boost::system::error_code& /*error*/) { on_expired_(); });
+        });
+    thread_ = std::thread([this] { io_.run(); });
+  }
+  ~StopDeadline() {
+    io_.stop();
+    thread_.join();
+  }
+  StopDeadline(const StopDeadline&) = delete;
+  StopDeadline& operator=(const StopDeadline&) = delete;
+
+ private:
+  const std::function<void()> on_expired_;
+  boost::asio::io_context io_;
+  boost::asio::signal_set signals_;
+  boost::asio::steady_timer timer_;
+  std::thread thread_;
+};
 
 }  // namespace
 

@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
@@ -23,6 +24,7 @@
 #include "server/ignored_settings.h"
 #include "server/known_log.h"
 #include "server/logging/log.h"
+#include "server/logging/log_writer.h"
 #include "server/node/peers/dial_policy.h"
 #include "server/recovery/rejoin.h"
 #include "server/start_checks.h"
@@ -183,7 +185,7 @@ std::optional<Exit> Server::Start() {
       std::move(node_options), std::move(opened->log.log), net::NodeRunner::Now(),
       node::RecoveredSnapshots{.to_load = opened->snapshot, .kept = std::move(opened->kept)});
   shortage_policy_.OnStarted();
-  file_monitor_.emplace(&file_system_, audit_.get());
+  MonitorFiles();
   runner_->Start(std::move(node), &file_system_, std::move(opened->log.store),
                  std::move(opened->snapshots));
   LogInfo(absl::StrCat("node ", config_.node_id, " of cluster ", config_.cluster_name,
@@ -249,7 +251,12 @@ net::NodeRunner::Callbacks Server::RunnerCallbacks() {
     on_fatal_({fatal.exit_status, fatal.message});
   };
   callbacks.on_check = [this, has_compared_limits = false](Problems& problems) mutable {
-    file_monitor_->SetProblems(&problems);
+    problems.Set("files_missing", file_findings_.files);
+    problems.Set("log_deleted", file_findings_.log);
+    problems.Set("audit_failing",
+                 audit_ != nullptr && audit_->is_failing()
+                     ? "the audit log is losing lines; check its disk, or the program that reads it"
+                     : file_findings_.audit);
     // Only a serving leader knows that its limits are current.
     if (runner_->node().is_serving() && !std::exchange(has_compared_limits, true)) {
       WarnOfIgnoredLimits(config_.settings, runner_->node().database().settings());
@@ -261,6 +268,24 @@ net::NodeRunner::Callbacks Server::RunnerCallbacks() {
     metrics.Set("audit_lines_dropped", audit_->lines_dropped());
   };
   return callbacks;
+}
+
+void Server::MonitorFiles() {
+  // A parent process may pass a temporary file that never had a name.
+  const bool was_log_named = !IsDeletedFile(STDERR_FILENO);
+  file_monitor_.emplace(io_, std::chrono::seconds(1), [this, was_log_named] {
+    FileFindings findings;
+    if (const std::vector<std::string> missing = file_system_.FindMissing(); !missing.empty()) {
+      findings.files = absl::StrCat(
+          missing.front(), missing.size() == 1 ? " was" : " and other files were",
+          " deleted or replaced, so a restart may lose data; take a backup, and replace this node");
+    }
+    if (audit_ != nullptr) findings.audit = std::string(audit_->FollowPath().message());
+    if (was_log_named && IsDeletedFile(STDERR_FILENO)) {
+      findings.log = "standard error goes to a file that was deleted; restart this node";
+    }
+    return [this, findings] { file_findings_ = findings; };
+  });
 }
 
 void Server::OpenFilesAgain() {

@@ -21,9 +21,9 @@
 #include "server/descriptor_budget.h"
 #include "server/http/http_port.h"
 #include "server/logging/audit_log.h"
-#include "server/monitors/file_monitor.h"
 #include "server/monitors/shortage_policy.h"
 #include "server/monitors/tracked_file_system.h"
+#include "server/net/disk_monitor.h"
 #include "server/net/node_runner.h"
 #include "server/origin_file.h"
 #include "server/service_manager.h"
@@ -55,7 +55,17 @@ class Server {
   void Stop(std::function<void()> done);
 
  private:
+  // The messages of the problems `files_missing`, `audit_failing` and `log_deleted`.
+  struct FileFindings {
+    std::string files;
+    std::string audit;
+    std::string log;
+  };
+
   net::NodeRunner::Callbacks RunnerCallbacks();
+  // Checks once a second that the files which this process writes still exist: those of the data
+  // directory, the audit log, and standard error.
+  void MonitorFiles();
   // Creates the data directory if necessary, checks its permissions, and takes its lock.
   absl::Status OpenDirectory();
   // Moves the old data directory aside, for --rejoin.
@@ -87,7 +97,8 @@ class Server {
   TrackedFileSystem file_system_;
   std::optional<storage::DataDirectory> directory_;
   std::unique_ptr<AuditLog> audit_;  // null: there is none
-  std::optional<FileMonitor> file_monitor_;
+  FileFindings file_findings_;
+  std::optional<net::DiskMonitor> file_monitor_;
   http::ApiMetrics api_metrics_;
   std::unique_ptr<http::HttpPort> http_port_;  // null: there is none
   std::unique_ptr<api::ApiPort> api_port_;     // null: there is none

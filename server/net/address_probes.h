@@ -18,7 +18,7 @@
 
 #include "protocol/base/ids.h"
 #include "protocol/net/names.h"
-#include "server/node/health/client_addresses.h"
+#include "server/node/types.h"
 
 namespace lockd::net {
 

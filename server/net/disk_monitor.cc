@@ -5,26 +5,13 @@
 #include <utility>
 
 namespace lockd::net {
-namespace {
 
-constexpr std::chrono::milliseconds kInterval{500};
-
-}  // namespace
-
-DiskWatch::DiskWatch(boost::asio::io_context* io, storage::FileSystem* file_system,
-                     std::string directory, OnMeasured on_measured)
-    : io_(io),
-      file_system_(file_system),
-      directory_(std::move(directory)),
-      on_measured_(std::move(on_measured)) {
+DiskMonitor::DiskMonitor(boost::asio::io_context* io, std::chrono::milliseconds pause, Check check)
+    : io_(io), pause_(pause), check_(std::move(check)) {
   thread_ = std::thread([this] { Run(); });
 }
 
-DiskWatch::~DiskWatch() {
-  Stop();
-}
-
-void DiskWatch::Stop() {
+void DiskMonitor::Stop() {
   *is_alive_ = false;
   {
     MutexLock lock(&mutex_);
@@ -34,22 +21,29 @@ void DiskWatch::Stop() {
   if (thread_.joinable()) thread_.join();
 }
 
-void DiskWatch::Run() {
-  bool has_failed = false;
+void DiskMonitor::Run() {
   while (true) {
-    absl::StatusOr<uint64_t> free_bytes = file_system_->FreeBytes(directory_);
-    const bool is_told = free_bytes.ok() || !has_failed;
-    has_failed = !free_bytes.ok();
-    if (is_told) {
-      boost::asio::post(*io_, [this, is_alive = is_alive_, free_bytes = std::move(free_bytes)] {
-        if (*is_alive) on_measured_(free_bytes);
+    if (Report report = check_()) {
+      boost::asio::post(*io_, [is_alive = is_alive_, report = std::move(report)] {
+        if (*is_alive) report();
       });
     }
-    const auto next = std::chrono::steady_clock::now() + kInterval;
+    const auto next = std::chrono::steady_clock::now() + pause_;
     MutexLock lock(&mutex_);
     while (!stopping_ && std::chrono::steady_clock::now() < next) wake_.WaitUntil(&mutex_, next);
     if (stopping_) return;
   }
+}
+
+std::unique_ptr<DiskMonitor> MonitorFreeSpace(
+    boost::asio::io_context* io, storage::FileSystem* file_system, const std::string& directory,
+    const std::function<void(const absl::StatusOr<uint64_t>& free_bytes)>& on_measured) {
+  auto measure = [=, has_failed = false]() mutable -> DiskMonitor::Report {
+    const absl::StatusOr<uint64_t> free_bytes = file_system->FreeBytes(directory);
+    if (std::exchange(has_failed, !free_bytes.ok()) && !free_bytes.ok()) return {};
+    return [on_measured, free_bytes] { on_measured(free_bytes); };
+  };
+  return std::make_unique<DiskMonitor>(io, std::chrono::milliseconds(500), std::move(measure));
 }
 
 }  // namespace lockd::net

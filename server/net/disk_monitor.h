@@ -1,13 +1,13 @@
-// DiskWatch: measures the free space of the data directory's disk, every half second.
+// DiskMonitor repeats a check that can block on a disk, which must hold up neither the loop nor the
+// log. Each monitor has its own thread, so a disk that hangs, such as that of the audit log, stops
+// only its own check.
 //
-// On a thread of its own: on some file systems the call waits for the device, which must hold up
-// neither the loop nor the log.
-//
-// Threading: constructor, Stop and callback loop only.
+// Threading: constructor, Stop and reports loop only; the check runs on the monitor's thread.
 #ifndef LOCKD_SERVER_NET_DISK_MONITOR_H_
 #define LOCKD_SERVER_NET_DISK_MONITOR_H_
 
 #include <boost/asio/io_context.hpp>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -21,20 +21,19 @@
 
 namespace lockd::net {
 
-class DiskWatch {
+class DiskMonitor {
  public:
-  using OnMeasured = std::function<void(const absl::StatusOr<uint64_t>& free_bytes)>;
+  // A check returns the function that reports its result on the loop, or an empty one.
+  using Report = std::function<void()>;
+  using Check = std::function<Report()>;
 
-  // `io` and `file_system` must outlive the watch. Each measurement is told; of errors only the
-  // first one after a success.
-  DiskWatch(boost::asio::io_context* io, storage::FileSystem* file_system, std::string directory,
-            OnMeasured on_measured);
-  // Stops.
-  ~DiskWatch();
-  DiskWatch(const DiskWatch&) = delete;
-  DiskWatch& operator=(const DiskWatch&) = delete;
+  // Runs `check` at once, and then after each `pause`. `io` must outlive the monitor.
+  DiskMonitor(boost::asio::io_context* io, std::chrono::milliseconds pause, Check check);
+  ~DiskMonitor() { Stop(); }
+  DiskMonitor(const DiskMonitor&) = delete;
+  DiskMonitor& operator=(const DiskMonitor&) = delete;
 
-  // Joins the thread; nothing is told afterwards.
+  // Joins the thread. No report runs afterwards.
   void Stop();
 
  private:
@@ -42,19 +41,24 @@ class DiskWatch {
 
   // Constant after construction.
   boost::asio::io_context* const io_;
-  storage::FileSystem* const file_system_;
-  const std::string directory_;
-  const OnMeasured on_measured_;
+  const std::chrono::milliseconds pause_;
+  const Check check_;
 
   Mutex mutex_;
   CondVar wake_;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-  // Expires with the watch, so that what was posted before and comes too late does nothing. Loop
+  // Expires with the monitor, so that what was posted before and comes too late does nothing. Loop
   // only.
   std::shared_ptr<bool> is_alive_ = std::make_shared<bool>(true);
 
   std::thread thread_;
 };
+
+// Measures the free space of the disk with `directory` every half second. Reports each measurement,
+// but of errors only the first one after a success. `file_system` must outlive the monitor.
+[[nodiscard]] std::unique_ptr<DiskMonitor> MonitorFreeSpace(
+    boost::asio::io_context* io, storage::FileSystem* file_system, const std::string& directory,
+    const std::function<void(const absl::StatusOr<uint64_t>& free_bytes)>& on_measured);
 
 }  // namespace lockd::net
 

@@ -68,7 +68,7 @@ NodeRunner::NodeRunner(asio::io_context* io, RunnerOptions options, Callbacks ca
       turn_times_(ThreadCpuNs) {}
 
 NodeRunner::~NodeRunner() {
-  if (disk_watch_) disk_watch_->Stop();
+  if (disk_monitor_) disk_monitor_->Stop();
   if (executor_) executor_->Stop();
 }
 
@@ -109,7 +109,7 @@ void NodeRunner::Start(std::unique_ptr<node::Node> node, storage::FileSystem* fi
                                      .message = std::string(status.message())});
               },
       });
-  disk_watch_ = std::make_unique<DiskWatch>(
+  disk_monitor_ = MonitorFreeSpace(
       io_, file_system, options_.data_directory,
       [this](const absl::StatusOr<uint64_t>& free_bytes) { OnDiskMeasured(free_bytes); });
   const auto on_input = [this] { ScheduleTurn(); };
@@ -200,7 +200,7 @@ void NodeRunner::Linger() {
   stop_timer_.async_wait([this](boost::system::error_code error) {
     if (error) return;
     peer_listener_.Close();
-    disk_watch_->Stop();
+    disk_monitor_->Stop();
     executor_->Stop();
     if (identity_ != nullptr) {
       identity_->Stop();

@@ -174,7 +174,7 @@ class NodeRunner {
   std::unique_ptr<node::Node> node_;
   std::unique_ptr<StorageExecutor> executor_;
   std::unique_ptr<FallbackThread> stand_in_;  // null: the loop makes no write
-  std::unique_ptr<DiskWatch> disk_watch_;
+  std::unique_ptr<DiskMonitor> disk_monitor_;
   std::unique_ptr<ClientConnections> clients_;
   std::unique_ptr<InnerClient> inner_client_;
   std::unique_ptr<PeerTransport> peers_;

@@ -1,37 +1,28 @@
 lockd_library(lockd_node
   SOURCES
-    context.cc
     node.cc
     outbox.cc
-    payload_scan.cc
     status.cc
     clients/client_links.cc
+    clients/clients.cc
     clients/intake.cc
     clients/relays.cc
+    clients/request_router.cc
     clients/access/caller.cc
     clients/access/connection_quota.cc
     clients/access/gate.cc
     clients/access/journal.cc
-    clients/access/message_fields.cc
     clients/access/policy_changes.cc
-    clients/access/policy_override.cc
     clients/access/quota_gate.cc
     clients/access/tenants.cc
-    clients/access/tree_claims.cc
     clients/access/usage_requests.cc
     clients/history/change_history.cc
     clients/history/hold_monitor.cc
     clients/history/last_ends.cc
-    clients/history/lock_tally.cc
-    clients/history/recent_events.cc
-    clients/history/watch_index.cc
-    clients/history/watch_page.cc
     clients/history/watch_requests.cc
     clients/history/watches.cc
     clients/requests/answers.cc
     clients/requests/command_requests.cc
-    clients/requests/contended_search.cc
-    clients/requests/failed_requests.cc
     clients/requests/folders.cc
     clients/requests/freshness.cc
     clients/requests/group_commit.cc
@@ -44,7 +35,6 @@ lockd_library(lockd_node
     health/digest_monitor.cc
     health/digest_watch.cc
     health/disk_space.cc
-    health/follower_progress.cc
     health/health.cc
     health/leader_watch.cc
     health/limit_problems.cc
@@ -62,7 +52,6 @@ lockd_library(lockd_node
     peers/unknown_peers.cc
     replication/cluster_clock.cc
     replication/feature_levels.cc
-    replication/founding_search.cc
     replication/hand_over.cc
     replication/leader_choice.cc
     replication/log_writer.cc

@@ -38,7 +38,7 @@ class FrameDeadlines {
     for (const Id id : late) deadlines_.erase(id);
     return late;
   }
-  [[nodiscard]] LocalTime Next() const {
+  [[nodiscard]] LocalTime NextWakeup() const {
     LocalTime next = kNeverLocal;
     for (const auto& [id, at] : deadlines_) next = std::min(next, at.value_or(kNeverLocal));
     return next;

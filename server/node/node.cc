@@ -1,136 +1,276 @@
 #include "server/node/node.h"
 
+#include <algorithm>
+#include <cstdint>
+#include <tuple>
 #include <utility>
+#include <variant>
 
+#include "protocol/base/check.h"
+#include "server/node/clients/clients.h"
+#include "server/node/context.h"
+#include "server/node/health/health.h"
+#include "server/node/housekeeping.h"
+#include "server/node/peers/peers.h"
 #include "server/node/replication/replication.h"
+#include "server/node/snapshots/snapshots.h"
+#include "server/node/status.h"
 
 namespace lockd::node {
 
+// The five parts. Each one knows only those that are declared before it.
+struct Node::Impl {
+  Impl(NodeOptions options, const raft::RecoveredLog& log, LocalTime now,
+       std::vector<raft::SnapshotId> kept)
+      : context(std::move(options), now),
+        peers(context, log),
+        health(context, peers),
+        clients(context, peers, health.disk_space(), log),
+        snapshots(context, peers, health, clients.links(), clients.gate(), log, std::move(kept)),
+        replication(context, housekeeping, peers, health, clients, snapshots) {}
+
+  [[nodiscard]] LocalTime NextWakeup(Timers timers) const {
+    return std::min({peers.NextWakeup(timers), health.NextWakeup(timers),
+                     clients.NextWakeup(timers), snapshots.NextWakeup(timers),
+                     replication.NextWakeup(timers)});
+  }
+
+  NodeContext context;
+  Housekeeping housekeeping;
+  Peers peers;
+  Health health;
+  Clients clients;
+  Snapshots snapshots;
+  Replication replication;
+  StatusRequests status{
+      context, peers, health, clients, snapshots.files(), replication.feature_levels()};
+};
+
 Node::Node(NodeOptions options, raft::RecoveredLog recovered, LocalTime now,
            RecoveredSnapshots snapshots)
-    : impl_(std::make_unique<Impl>(std::move(options), std::move(recovered), now,
-                                   std::move(snapshots))) {}
+    : impl_(std::make_unique<Impl>(std::move(options), recovered, now, std::move(snapshots.kept))) {
+  impl_->replication.Start(std::move(recovered), snapshots.to_load);
+  impl_->peers.PublishProgress();
+  impl_->health.PublishDiskState();
+}
 Node::~Node() = default;
 
-void Node::OnClientConnected(ConnectionId connection, Credentials credentials) {
-  impl_->connections.OnConnected(connection, std::move(credentials));
-}
-void Node::OnClientFrame(ConnectionId connection, const FrameView& frame) {
-  impl_->OnClientFrame(connection, frame);
-}
-void Node::OnClientPartial(ConnectionId connection) {
-  impl_->OnClientPartial(connection);
-}
-void Node::OnClientGarbage(ConnectionId connection, const absl::Status& error) {
-  if (impl_->connections.IsOpen(connection)) {
-    impl_->connections.Refuse(connection, pb::ERROR_CODE_PROTOCOL, error.message());
-  }
-}
-void Node::OnClientClosed(ConnectionId connection) {
-  impl_->OnClientClosed(connection);
-}
-void Node::OnClientUntrusted(ConnectionId connection, absl::string_view message) {
-  impl_->relays.OnClientUntrusted(connection);
-  impl_->connections.Distrust(connection, message);
-}
-size_t Node::ClientFrameBytesMax(ConnectionId connection) const {
-  return impl_->connections.FrameBytesMax(connection);
-}
-bool Node::AdmitsClientInput(ConnectionId connection) {
-  return impl_->intake.Admits(connection);
-}
-std::optional<ConnectionId> Node::NextClientToResume() {
-  return impl_->intake.NextToResume();
-}
+// ---- The loop iteration
 
-void Node::OnRelayFrame(RelayId relay, const FrameView& frame) {
-  impl_->relays.OnFrame(relay, frame);
-}
-void Node::OnRelayClosed(RelayId relay) {
-  impl_->relays.OnClosed(relay);
-}
-
-const std::vector<state::Member>& Node::peers() const {
-  return impl_->context.formation.peers();
-}
-void Node::OnPeerDialed(NodeId peer, PeerLinkId link) {
-  impl_->peer_links.OnDialed(peer, link);
-}
-void Node::OnPeerAccepted(PeerLinkId link) {
-  impl_->peer_links.OnAccepted(link);
-}
-void Node::OnPeerFrame(PeerLinkId link, const FrameView& frame) {
-  impl_->OnPeerFrame(link, frame);
-}
-void Node::OnPeerPartial(PeerLinkId link) {
-  impl_->peer_links.OnPartial(link);
-}
-void Node::OnPeerGarbage(PeerLinkId link, const absl::Status& error) {
-  impl_->peer_links.OnGarbage(link, error);
-}
-void Node::OnPeerClosed(PeerLinkId link) {
-  impl_->OnPeerClosed(link);
-}
-void Node::OnPeerRefused(NodeId peer) {
-  impl_->OnPeerRefused(peer);
-}
-void Node::OnPeerUnreachable(NodeId peer) {
-  impl_->peer_links.OnUnreachable(peer);
-}
-size_t Node::PeerFrameBytesMax(PeerLinkId link) const {
-  return impl_->peer_links.FrameBytesMax(link);
-}
-
-std::vector<ProbeTarget> Node::ProbeTargets() const {
-  return impl_->health().addresses().Targets();
-}
-void Node::OnAddressProbed(NodeId member, std::string error) {
-  impl_->health().addresses().OnProbed(member, std::move(error));
-  impl_->health().PublishFindings();
-}
-void Node::OnClientPortOverload() {
-  impl_->health().addresses().OnOverload();
-}
-
-void Node::OnWriteDone(storage::LogWriteDone done) {
-  impl_->OnWriteDone(done);
-}
-void Node::OnReadDone(storage::LogReadDone done) {
-  impl_->OnReadDone(std::move(done));
-}
-void Node::OnSnapshotJobDone(const storage::SnapshotJobDone& done) {
-  impl_->OnSnapshotJobDone(done);
-}
-void Node::OnFreeBytes(uint64_t free_bytes) {
-  impl_->context.disk_space.OnFreeBytes(free_bytes, &impl_->context.outbox);
-}
 void Node::OnTime(LocalTime now, WallTime wall_now) {
-  impl_->OnTime(now, wall_now);
+  // The conditions of a phase.
+  constexpr unsigned kAlways = 0;
+  constexpr unsigned kMember = 1;     // Peers::participates()
+  constexpr unsigned kHousekeep = 2;  // Housekeeping::are_due()
+  struct Phase {
+    unsigned conditions;
+    void (*run)(Impl& n);
+  };
+  // The order of the kinds of Work (turn_budget.h) follows this one.
+  // clang-format off
+  static constexpr Phase kPhases[] = {
+      // Time passes first, so that no entry is stamped with a time before its commands arrived.
+      {kAlways,              [](Impl& n) { n.clients.BeginTurn(); }},
+      {kAlways,              [](Impl& n) { n.peers.ExitIfExcluded(); }},
+      {kAlways,              [](Impl& n) { n.replication.BeginTurn(); }},
+      // These give Raft work: disconnects, a received snapshot, or a transfer for a slow disk.
+      {kHousekeep,           [](Impl& n) { n.clients.CheckConnections(); }},
+      {kHousekeep | kMember, [](Impl& n) { if (n.snapshots.ContinueReceiving(n.context.now))
+                                             n.replication.OnStateReplaced(); }},
+      {kHousekeep | kMember, [](Impl& n) { n.health.CheckDisk(n.replication.write_age_ns()); }},
+      {kHousekeep | kMember, [](Impl& n) { n.replication.Housekeep(); }},
+      // Only this phase proposes, writes and applies entries. All later ones see the new state.
+      {kMember,              [](Impl& n) { n.replication.Pump(); }},
+      {kMember,              [](Impl& n) { n.snapshots.ContinueTaking(n.context.now); }},
+      // The findings come before the hellos that carry them.
+      {kAlways,              [](Impl& n) { n.peers.PublishProgress(); }},
+      {kAlways,              [](Impl& n) { n.health.PublishDiskState(); }},
+      {kHousekeep | kMember, [](Impl& n) { n.health.Housekeep(); }},
+      {kHousekeep | kMember, [](Impl& n) { n.clients.ScanHolds(); }},
+      {kHousekeep,           [](Impl& n) { n.peers.Housekeep(n.replication.obstacle()); }},
+      {kHousekeep,           [](Impl& n) { n.clients.CheckSoleVoter(); }},
+      {kHousekeep,           [](Impl& n) { n.housekeeping.OnDone(
+                                               n.NextWakeup(Timers::kHousekeeping)); }},
+      // Replies come last: errors can name the new leader, and reads get what budget is left.
+      {kAlways,              [](Impl& n) { n.replication.EndTurn(); }},
+      {kAlways,              [](Impl& n) { n.clients.EndTurn(n.snapshots.receiving_index()); }},
+  };
+  // clang-format on
+
+  NodeContext& context = impl_->context;
+  LOCKD_CHECK(now >= context.now, "the monotonic clock went back from ", context.now.value(),
+              " to ", now.value());
+  context.now = now;
+  context.wall_now = wall_now;
+  impl_->housekeeping.BeginTurn(now);
+  const unsigned met = (impl_->peers.participates() ? kMember : kAlways) |
+                       (impl_->housekeeping.are_due() ? kHousekeep : kAlways);
+  for (const Phase& phase : kPhases) {
+    if ((phase.conditions & met) == phase.conditions) phase.run(*impl_);
+  }
+  context.budget.EndTurn();
 }
-void Node::OnStop() {
-  impl_->OnStop();
+
+void Node::TakeActions(NodeActions* actions) {
+  NodeContext& context = impl_->context;
+  const LocalTime next =
+      context.budget.is_catching_up()
+          ? context.now
+          : std::min(impl_->NextWakeup(Timers::kEveryTurn), impl_->housekeeping.NextWakeup());
+  context.outbox.Take(next, actions);
+  actions->has_stopped = context.is_stopping;
 }
+
 NodeActions Node::TakeActions() {
   NodeActions actions;
   TakeActions(&actions);
   return actions;
 }
-void Node::TakeActions(NodeActions* actions) {
-  impl_->TakeActions(actions);
+
+// ---- Inputs
+
+void Node::OnClientConnected(ConnectionId connection, Credentials credentials) {
+  impl_->clients.links().OnConnected(connection, std::move(credentials));
+}
+void Node::OnClientFrame(ConnectionId connection, const FrameView& frame) {
+  impl_->housekeeping.OnFrame(frame.header.opcode);
+  impl_->clients.OnFrame(connection, frame, impl_->snapshots.handlers(),
+                         impl_->replication.handlers(), std::tie(impl_->status));
+}
+void Node::OnClientPartial(ConnectionId connection) {
+  impl_->clients.OnPartial(connection);
+}
+void Node::OnClientGarbage(ConnectionId connection, const absl::Status& error) {
+  if (impl_->clients.links().IsOpen(connection)) {
+    impl_->clients.links().Refuse(connection, pb::ERROR_CODE_PROTOCOL, error.message());
+  }
+}
+void Node::OnClientClosed(ConnectionId connection) {
+  impl_->clients.OnClosed(connection);
+}
+void Node::OnClientUntrusted(ConnectionId connection, absl::string_view message) {
+  impl_->clients.relays().OnClientUntrusted(connection);
+  impl_->clients.links().Distrust(connection, message);
+}
+size_t Node::ClientFrameBytesMax(ConnectionId connection) const {
+  return impl_->clients.links().FrameBytesMax(connection);
+}
+bool Node::AdmitsClientInput(ConnectionId connection) {
+  return impl_->clients.intake().Admits(connection);
+}
+std::optional<ConnectionId> Node::NextClientToResume() {
+  return impl_->clients.intake().NextToResume();
+}
+
+void Node::OnRelayFrame(RelayId relay, const FrameView& frame) {
+  impl_->clients.relays().OnFrame(relay, frame);
+}
+void Node::OnRelayClosed(RelayId relay) {
+  impl_->clients.relays().OnClosed(relay);
+}
+
+const std::vector<state::Member>& Node::peers() const {
+  return impl_->peers.formation().peers();
+}
+void Node::OnPeerDialed(NodeId peer, PeerLinkId link) {
+  impl_->peers.links().OnDialed(peer, link);
+}
+void Node::OnPeerAccepted(PeerLinkId link) {
+  impl_->peers.links().OnAccepted(link);
+}
+void Node::OnPeerFrame(PeerLinkId link, const FrameView& frame) {
+  impl_->housekeeping.OnFrame(frame.header.opcode);
+  const bool participated = impl_->peers.formation().participates();
+  std::optional<PeerMessage> received = impl_->peers.links().OnFrame(link, frame);
+  if (frame.header.opcode == Opcode::kHello) impl_->replication.OnHello(participated);
+  if (!received || !impl_->context.has_started) return;
+  if (const auto* digest = std::get_if<DigestMessage>(&*received)) {
+    impl_->health.digests().OnMessage(*digest);
+  } else if (const auto* offered = std::get_if<OverrideMessage>(&*received)) {
+    impl_->clients.policy_changes().OnOverride(*offered);
+  } else {
+    impl_->replication.OnMessage(std::get<raft::Message>(*std::move(received)));
+  }
+}
+void Node::OnPeerPartial(PeerLinkId link) {
+  impl_->peers.links().OnPartial(link);
+}
+void Node::OnPeerGarbage(PeerLinkId link, const absl::Status& error) {
+  impl_->peers.links().OnGarbage(link, error);
+}
+void Node::OnPeerClosed(PeerLinkId link) {
+  impl_->housekeeping.OnOtherInput();
+  impl_->peers.links().OnClosed(link);
+  impl_->replication.SuspectLeaderIfGone();
+}
+void Node::OnPeerRefused(NodeId peer) {
+  impl_->peers.links().OnRefused(peer);
+  impl_->replication.SuspectLeaderIfGone();
+}
+void Node::OnPeerUnreachable(NodeId peer) {
+  impl_->peers.links().OnUnreachable(peer);
+}
+size_t Node::PeerFrameBytesMax(PeerLinkId link) const {
+  return impl_->peers.links().FrameBytesMax(link);
+}
+
+std::vector<ProbeTarget> Node::ProbeTargets() const {
+  return impl_->health.addresses().Targets();
+}
+void Node::OnAddressProbed(NodeId member, std::string error) {
+  impl_->health.OnAddressProbed(member, std::move(error));
+}
+void Node::OnClientPortOverload() {
+  impl_->health.addresses().OnOverload(impl_->context.now);
+}
+
+void Node::OnWriteDone(storage::LogWriteDone done) {
+  impl_->housekeeping.OnUsualInput();
+  impl_->replication.OnWriteDone(done);
+}
+void Node::OnReadDone(storage::LogReadDone done) {
+  impl_->replication.OnReadDone(std::move(done));
+}
+void Node::OnSnapshotJobDone(const storage::SnapshotJobDone& done) {
+  impl_->housekeeping.OnOtherInput();
+  if (impl_->context.is_loading) {
+    impl_->replication.OnSnapshotRead(done);
+  } else {
+    impl_->snapshots.OnJobDone(done);
+  }
+}
+void Node::OnFreeBytes(uint64_t free_bytes) {
+  impl_->health.disk_space().OnFreeBytes(free_bytes, &impl_->context.outbox);
+}
+void Node::OnStop() {
+  impl_->replication.OnStop();
 }
 void Node::TakeSnapshot() {
-  impl_->TakeSnapshot();
+  impl_->snapshots.RequestSnapshot();
 }
+
+// ---- Reports
+
 MetricValues& Node::metrics() {
   return impl_->context.metrics;
 }
 
 Problems& Node::problems() {
-  return impl_->health().reported();
+  return impl_->health.reported();
 }
 
 Diagnostics Node::insight(const Credentials& asker) const {
-  return impl_->insight(asker);
+  Diagnostics insight{.latencies = impl_->context.latencies, .followers = {}, .last_lost = {}};
+  impl_->clients.FillDiagnostics(asker, &insight);
+  if (!raft().is_leader()) return insight;
+  for (const state::Member& peer : peers()) {
+    const raft::Index matched = raft().MatchIndexOf(peer.node_id);
+    insight.followers.push_back(
+        {.node_id = peer.node_id,
+         .entries = raft().last_index().value() - std::min(matched, raft().last_index()).value(),
+         .is_connected = raft().HasHeardOf(peer.node_id)});
+  }
+  return insight;
 }
 
 const raft::Raft& Node::raft() const {
@@ -143,25 +283,25 @@ bool Node::is_loading() const {
   return impl_->context.is_loading;
 }
 raft::Index Node::snapshot_index() const {
-  return impl_->context.snapshots.newest_index();
+  return impl_->snapshots.files().newest_index();
 }
 uint64_t Node::snapshots_taken() const {
-  return impl_->context.snapshots.taken;
+  return impl_->snapshots.files().taken;
 }
 uint64_t Node::snapshots_received() const {
-  return impl_->context.snapshots.received;
+  return impl_->snapshots.files().received;
 }
 uint64_t Node::digest_alarms() const {
   return impl_->context.metrics.Get("digest_alarms");
 }
 bool Node::is_forming() const {
-  return impl_->context.is_forming();
+  return impl_->peers.formation().is_forming();
 }
 bool Node::is_serving() const {
   return impl_->context.is_serving;
 }
 int64_t Node::suppressed_ms() const {
-  return impl_->suppressed_ms();
+  return impl_->replication.suppressed_ms();
 }
 
 }  // namespace lockd::node

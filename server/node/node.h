@@ -41,7 +41,6 @@
 #include "protocol/metrics.h"
 #include "server/node/credentials.h"
 #include "server/node/diagnostics.h"
-#include "server/node/health/client_addresses.h"
 #include "server/node/health/problems.h"
 #include "server/node/types.h"
 #include "server/state/lock_database.h"
@@ -158,7 +157,7 @@ class Node {
   [[nodiscard]] int64_t suppressed_ms() const;
 
  private:
-  class Impl;
+  struct Impl;
   std::unique_ptr<Impl> impl_;
 };
 

@@ -9,39 +9,37 @@
 
 #include "consensus/raft/types.h"
 #include "protocol/lock.pb.h"
-#include "server/node/clients/client_links.h"
-#include "server/node/clients/history/lock_tally.h"
+#include "server/node/clients/clients.h"
 #include "server/node/clients/requests/pending_requests.h"
 #include "server/node/context.h"
 #include "server/node/health/health.h"
+#include "server/node/peers/peers.h"
 #include "server/node/replication/feature_levels.h"
+#include "server/node/snapshots/snapshot_files.h"
 
 namespace lockd::node {
-
-// As this node has applied them, with the client addresses that they announce now.
-void FillMembers(const NodeContext& context,
-                 google::protobuf::RepeatedPtrField<pb::MemberRecord>* members);
 
 class StatusRequests {
  public:
   // All must outlive this.
-  StatusRequests(const NodeContext& context, ClientLinks& links,
-                 const FeatureLevels& feature_levels, const LockTally& tally,
-                 const HealthMonitor& health)
+  StatusRequests(const NodeContext& context, const Peers& peers, const Health& health,
+                 Clients& clients, const SnapshotFiles& files, const FeatureLevels& feature_levels)
       : context_(context),
-        links_(links),
-        feature_levels_(feature_levels),
-        tally_(tally),
-        health_(health) {}
+        peers_(peers),
+        health_(health),
+        clients_(clients),
+        files_(files),
+        feature_levels_(feature_levels) {}
 
   void On(const RequestRef& request, const pb::StatusRequest& wire);
 
  private:
   const NodeContext& context_;
-  ClientLinks& links_;
+  const Peers& peers_;
+  const Health& health_;
+  Clients& clients_;
+  const SnapshotFiles& files_;
   const FeatureLevels& feature_levels_;
-  const LockTally& tally_;
-  const HealthMonitor& health_;
   // The digest of the state after the entry `digest_index_`.
   std::string digest_;
   std::optional<raft::Index> digest_index_;

@@ -187,6 +187,13 @@ struct PeerDial {
   // What answered last time was something else: of a name with several addresses, try the next.
   bool elsewhere = false;
 };
+// A member whose client address the driver probes (health/client_addresses.h).
+struct ProbeTarget {
+  NodeId node_id;
+  std::string client_address;
+};
+inline constexpr int64_t kAddressProbeIntervalMs = 1'000;
+
 struct PeerOutput {
   PeerLinkId link;
   std::string bytes;

@@ -63,6 +63,35 @@ CLIENT_INTERNALS = ("client/calls/", "client/driver/", "client/net/", "client/se
 CLIENT_LIBRARIES = ("absl", "asio", "protobuf", "posix")
 EVERYTHING = tuple(sorted(set(LIBRARIES.values()))) + ("posix",)
 
+NODE_USES = (
+    "protocol/",
+    "consensus/raft/",
+    "consensus/storage/log_job.h",
+    "consensus/storage/wal_format.h",
+    "consensus/storage/snapshot/snapshot_job.h",
+    "server/state/",
+)
+NODE_COMMON = tuple(
+    f"server/node/{name}.h"
+    for name in "context credentials diagnostics frame_deadlines housekeeping outbox turn_budget types".split()
+)
+# The parts of a node, each with the headers that it offers to the parts after it.
+NODE_PARTS = {
+    "peers": "peers configurations digest_wire formation peer_delays peer_links recent_delays",
+    "health": "health client_addresses disk_space slow_disk",
+    "clients": "clients client_links access/gate requests/group_commit requests/keep_alive_collector"
+    " requests/pending_requests",
+    "snapshots": "snapshots snapshot_files snapshot_load",
+    "replication": "",
+}
+
+
+def node_part(part: str) -> Folder:
+    earlier = list(NODE_PARTS)[: list(NODE_PARTS).index(part)]
+    offered = (f"server/node/{other}/{name}.h" for other in earlier for name in NODE_PARTS[other].split())
+    return Folder((*NODE_USES, *NODE_COMMON, *offered, f"server/node/{part}/"), ("absl", "protobuf"), pure=True)
+
+
 # The longest matching prefix decides.
 FOLDERS = {
     "protocol/base/": Folder((), ("absl",)),
@@ -85,19 +114,9 @@ FOLDERS = {
     "server/state/": Folder(("protocol/", "server/state/"), ("absl", "protobuf"), pure=True),
     # General-purpose containers, which know nothing about locks.
     "server/state/containers/": Folder(("protocol/base/",), ("absl",), pure=True),
-    "server/node/": Folder(
-        (
-            "protocol/",
-            "consensus/raft/",
-            "consensus/storage/log_job.h",
-            "consensus/storage/wal_format.h",
-            "consensus/storage/snapshot/snapshot_job.h",
-            "server/state/",
-            "server/node/",
-        ),
-        ("absl", "protobuf"),
-        pure=True,
-    ),
+    "server/node/": Folder(NODE_USES + ("server/node/",), ("absl", "protobuf"), pure=True),
+    "server/node/context.h": Folder(NODE_USES + NODE_COMMON, ("absl", "protobuf"), pure=True, own_folder=False),
+    **{f"server/node/{part}/": node_part(part) for part in NODE_PARTS},
     "server/net/": Folder(
         ("protocol/", "consensus/", "server/logging/log.h", "server/node/", "server/state/types.h"),
         ("absl", "asio", "protobuf", "spdlog", "posix"),

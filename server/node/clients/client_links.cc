@@ -90,7 +90,7 @@ void ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameVi
                         kProtocolVersionMax));
     return;
   }
-  const ClusterId cluster_id = context_.formation.cluster_id();
+  const ClusterId cluster_id = peers_.formation().cluster_id();
   if (hello.cluster_id() != 0 && cluster_id.is_zero()) {
     // It may yet become a node of another cluster, and would then call the client's session ended.
     Refuse(id, pb::ERROR_CODE_UNAVAILABLE,
@@ -133,11 +133,11 @@ void ClientLinks::SendHello(ConnectionId id, uint32_t request_id, uint32_t versi
   answer.set_magic(kClientMagic);
   answer.set_version(version);
   answer.set_features(features);
-  answer.set_cluster_id(context_.formation.cluster_id().value());
+  answer.set_cluster_id(peers_.formation().cluster_id().value());
   answer.set_node_id(context_.options.node_id.value());
   answer.set_frame_bytes_max(kClientFrameBytesMax);
   answer.set_requests_in_flight_max(context_.options.requests_in_flight_max);
-  FillLeaderHint(context_, answer.mutable_leader());
+  FillLeaderHint(answer.mutable_leader());
   answer.set_open_index(context_.database->open_index());
   context_.outbox.SendToClient(
       id, {.opcode = Opcode::kHello, .flags = kFlagReply, .group = {}, .request_id = request_id},
@@ -169,7 +169,7 @@ bool ClientLinks::Identify(ConnectionId id, const pb::ClientHello& hello, Identi
   }
   const NodeId relay{hello.relayed_by()};
   if (relay.is_zero() || !credentials.is_node) return true;
-  const std::vector<state::Member>& members = context_.formation.members();
+  const std::vector<state::Member>& members = peers_.formation().members();
   const bool is_member = std::any_of(members.begin(), members.end(), [relay](const auto& member) {
     return member.node_id == relay;
   });
@@ -303,10 +303,10 @@ void ClientLinks::OnTime(LocalTime now) {
   }
 }
 
-LocalTime ClientLinks::NextDeadline() const {
+LocalTime ClientLinks::NextWakeup() const {
   const LocalTime hello =
       hello_deadlines_.empty() ? kNeverLocal : hello_deadlines_.front().at.value_or(kNeverLocal);
-  return std::min(hello, frame_deadlines_.Next());
+  return std::min(hello, frame_deadlines_.NextWakeup());
 }
 
 bool ClientLinks::Begin(const RequestRef& request) {
@@ -355,9 +355,9 @@ void ClientLinks::ReplyError(const RequestRef& request, pb::ErrorCode code,
   error.set_message(std::string(message));
   error.set_retry_after_ms(retry_after_ms);
   if (!limit_name.empty()) error.set_limit_name(std::string(limit_name));
-  FillLeaderHint(context_, error.mutable_leader());
+  FillLeaderHint(error.mutable_leader());
   // With a hint, clients would come straight back, and report a redirect instead of the message.
-  if (context_.is_serving && !context_.sole_voter_refusal.empty()) error.clear_leader();
+  if (context_.is_serving && !peers_.sole_voter_refusal().empty()) error.clear_leader();
   FillStamp(context_, error.mutable_stamp());
   context_.outbox.SendToClient(request.connection,
                                {.opcode = request.opcode,
@@ -367,17 +367,24 @@ void ClientLinks::ReplyError(const RequestRef& request, pb::ErrorCode code,
                                error);
 }
 
+void ClientLinks::FillLeaderHint(pb::LeaderHint* hint) const {
+  const NodeId leader = context_.raft->leader_id();
+  if (leader.is_zero() || (leader == context_.options.node_id && !context_.is_serving)) return;
+  hint->set_node_id(leader.value());
+  hint->set_client_address(peers_.formation().ClientAddressOf(leader));
+}
+
 void ClientLinks::ReplyNotServing(const RequestRef& request) {
   pb::LeaderHint hint;
-  FillLeaderHint(context_, &hint);
+  FillLeaderHint(&hint);
   const uint32_t retry_after_ms = context_.options.retry_after_ms;
   if (context_.is_stopping) {
     ReplyError(request, pb::ERROR_CODE_UNAVAILABLE, "this node is stopping", retry_after_ms);
   } else if (context_.is_loading) {
     ReplyError(request, pb::ERROR_CODE_UNAVAILABLE, "this node is loading its state",
                retry_after_ms);
-  } else if (context_.is_forming()) {
-    const std::string waits_for = context_.formation.WaitsFor();
+  } else if (peers_.formation().is_forming()) {
+    const std::string waits_for = peers_.formation().WaitsFor();
     ReplyError(
         request, pb::ERROR_CODE_UNAVAILABLE,
         absl::StrCat("the cluster has not formed yet", waits_for.empty() ? "" : ": ", waits_for),
@@ -500,7 +507,7 @@ void ClientLinks::DescribeSession(const Caller& viewer, pb::SessionRecord* recor
 void ClientLinks::UnbindAll() {
   pb::NotLeader push;
   FillStamp(context_, push.mutable_stamp());
-  FillLeaderHint(context_, push.mutable_leader());
+  FillLeaderHint(push.mutable_leader());
   const std::string payload = push.SerializeAsString();
   for (auto& [id, connection] : connections_) {
     if (connection.sessions.empty()) continue;

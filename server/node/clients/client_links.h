@@ -41,6 +41,7 @@
 #include "server/node/context.h"
 #include "server/node/credentials.h"
 #include "server/node/frame_deadlines.h"
+#include "server/node/peers/peers.h"
 #include "server/node/types.h"
 
 namespace lockd::node {
@@ -53,9 +54,11 @@ struct SessionBinding {
 
 class ClientLinks {
  public:
-  // `context` must outlive this.
-  explicit ClientLinks(NodeContext& context)
-      : context_(context), frame_deadlines_(context.options.client_frame_timeout_ms) {}
+  // All arguments must outlive this object.
+  ClientLinks(NodeContext& context, const Peers& peers)
+      : context_(context),
+        peers_(peers),
+        frame_deadlines_(context.options.client_frame_timeout_ms) {}
 
   // -- connections --
   void OnConnected(ConnectionId id, Credentials credentials);
@@ -90,7 +93,7 @@ class ClientLinks {
   void RefuseAll(pb::ErrorCode code, absl::string_view message);
   // Refuses those that did not say hello, or did not finish a frame, in time.
   void OnTime(LocalTime now);
-  [[nodiscard]] LocalTime NextDeadline() const;
+  [[nodiscard]] LocalTime NextWakeup() const;
 
   // -- parked connections --
   void OnServing() { tell_from_ = ConnectionId{0}; }
@@ -122,6 +125,8 @@ class ClientLinks {
   void ReplyError(const RequestRef& request, pb::ErrorCode code, absl::string_view message,
                   uint32_t retry_after_ms = 0, absl::string_view limit_name = {},
                   pb::ErrorCause cause = pb::ERROR_CAUSE_UNSPECIFIED);
+  // The leader's address; nothing when it is unknown, or is this node and does not serve.
+  void FillLeaderHint(pb::LeaderHint* hint) const;
   // NOT_LEADER with a hint, or UNAVAILABLE when there is nobody to point at.
   void ReplyNotServing(const RequestRef& request);
   // NOT_LEADER, with a hint if there is one: the command may have taken effect or may yet.
@@ -209,6 +214,7 @@ class ClientLinks {
   [[nodiscard]] bool End(const RequestRef& request);
 
   NodeContext& context_;
+  const Peers& peers_;
   Journal journal_{context_};
   const Identity nobody_{};
   absl::btree_map<ConnectionId, Connection> connections_;

@@ -50,7 +50,7 @@ bool IsForLeader(const FrameView& frame) {
 bool Relays::Take(ConnectionId client, const FrameView& frame) {
   if (!links_.MayBeRelayed(client) || context_.is_serving || context_.is_stopping) return false;
   pb::LeaderHint leader;
-  FillLeaderHint(context_, &leader);
+  links_.FillLeaderHint(&leader);
   if (leader.client_address().empty() || !IsForLeader(frame)) return false;
 
   const FrameHeader& header = frame.header;
@@ -111,7 +111,7 @@ Relays::Place Relays::PlaceOf(ConnectionId client, const pb::LeaderHint& leader)
   hello.set_features((links_.IsSimple(client) ? kClientFeatureSimple : 0) |
                      (links_.KnowsMarks(client) ? kClientFeatureMarks : 0) |
                      (links_.KnowsDenials(client) ? kClientFeatureDenials : 0));
-  hello.set_cluster_id(context_.formation.cluster_id().value());
+  hello.set_cluster_id(formation_.cluster_id().value());
   hello.set_client_name(links_.NameOf(client));
   hello.set_relayed_by(context_.options.node_id.value());
   const Credentials& credentials = links_.CredentialsOf(client);
@@ -196,7 +196,7 @@ void Relays::End(Place place) {
   if (!links_.HasSession(relay.client)) return;
   pb::NotLeader push;
   FillStamp(context_, push.mutable_stamp());
-  FillLeaderHint(context_, push.mutable_leader());
+  links_.FillLeaderHint(push.mutable_leader());
   links_.Push(relay.client, Opcode::kNotLeader, push);
 }
 

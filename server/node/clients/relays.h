@@ -31,6 +31,7 @@
 #include "server/node/clients/client_links.h"
 #include "server/node/clients/requests/pending_requests.h"
 #include "server/node/context.h"
+#include "server/node/peers/formation.h"
 #include "server/node/peers/peer_links.h"
 #include "server/node/types.h"
 
@@ -42,8 +43,9 @@ namespace lockd::node {
 class Relays {
  public:
   // All arguments must outlive this object.
-  Relays(NodeContext& context, ClientLinks& links, const PeerLinks& peer_links)
-      : context_(context), links_(links), peer_links_(peer_links) {}
+  Relays(NodeContext& context, const Formation& formation, ClientLinks& links,
+         const PeerLinks& peer_links)
+      : context_(context), formation_(formation), links_(links), peer_links_(peer_links) {}
 
   // Returns true if the request was forwarded or refused. Returns false if the caller must handle
   // it, for example because no relay was requested, no leader is known, or any node can serve it.
@@ -82,6 +84,7 @@ class Relays {
   void EndAll();
 
   NodeContext& context_;
+  const Formation& formation_;
   ClientLinks& links_;
   const PeerLinks& peer_links_;
   absl::btree_map<RelayId, Relay> relays_;

@@ -5,16 +5,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "server/node/context.h"
-#include "server/node/peers/peer_links.h"
 
 namespace lockd::node {
 
 std::vector<ProbeTarget> ClientAddresses::Targets() const {
   std::vector<ProbeTarget> targets;
-  for (const state::Member& peer : context_.formation.peers()) {
+  for (const state::Member& peer : formation_.peers()) {
     if (!peer_links_.IsLinked(peer.node_id)) continue;
-    targets.push_back({peer.node_id, context_.formation.ClientAddressOf(peer.node_id)});
+    targets.push_back({peer.node_id, formation_.ClientAddressOf(peer.node_id)});
   }
   return targets;
 }
@@ -26,17 +24,13 @@ void ClientAddresses::OnProbed(NodeId member, std::string error) {
   result.error = std::move(error);
 }
 
-void ClientAddresses::OnOverload() {
-  overloaded_at_ = context_.now;
-}
-
-void ClientAddresses::Update() {
+void ClientAddresses::Update(LocalTime now) {
   std::erase_if(results_, [this](const auto& each) { return !peer_links_.IsLinked(each.first); });
-  const bool is_overloaded = overloaded_at_ && context_.now < AddMs(*overloaded_at_, kOverloadMs);
+  const bool is_overloaded = overloaded_at_ && now < AddMs(*overloaded_at_, kOverloadMs);
   bool works = false;
   bool fails = false;
   bool has_stopped_working = false;
-  for (const state::Member& peer : context_.formation.peers()) {
+  for (const state::Member& peer : formation_.peers()) {
     const PeerLinks::Feedback feedback = peer_links_.FeedbackFrom(peer.node_id);
     if (feedback.address_works) {
       works = true;
@@ -59,7 +53,7 @@ std::optional<bool> ClientAddresses::Reaches(NodeId member) const {
 // A node behind a firewall reaches no other node itself, so it relies on their reports. But a report
 // may rest on this node's earlier probes, until the member has learned that they now fail.
 bool ClientAddresses::IsKnownToBeReachable(NodeId member) const {
-  if (member == context_.options.node_id) return is_reachable();
+  if (member == options_.node_id) return is_reachable();
   const auto own = results_.find(member);
   if (own != results_.end() && own->second.failures <= kFailuresMax) {
     return own->second.failures == 0;
@@ -69,14 +63,14 @@ bool ClientAddresses::IsKnownToBeReachable(NodeId member) const {
 }
 
 std::string ClientAddresses::Problem() const {
-  const std::string& own = context_.options.client_address;
+  const std::string& own = options_.client_address;
   std::vector<std::string> failures;
   if (is_hidden_) {
     failures.push_back("no peer can connect to this node's client address " + own);
   }
   for (const auto& [member, result] : results_) {
     if (result.works.value_or(true)) continue;
-    const std::string address = context_.formation.ClientAddressOf(member);
+    const std::string address = formation_.ClientAddressOf(member);
     failures.push_back(absl::StrCat("cannot connect to node ", member, " at its client address ",
                                     address, ": ", result.error));
   }

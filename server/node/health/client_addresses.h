@@ -17,24 +17,18 @@
 
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
+#include "server/node/peers/formation.h"
+#include "server/node/peers/peer_links.h"
+#include "server/node/types.h"
 
 namespace lockd::node {
 
-struct NodeContext;
-class PeerLinks;
-
-inline constexpr int64_t kAddressProbeIntervalMs = 1'000;
-
-struct ProbeTarget {
-  NodeId node_id;
-  std::string client_address;
-};
-
 class ClientAddresses {
  public:
-  // Both arguments must outlive this object.
-  ClientAddresses(const NodeContext& context, const PeerLinks& peer_links)
-      : context_(context), peer_links_(peer_links) {}
+  // All arguments must outlive this object.
+  ClientAddresses(const NodeOptions& options, const Formation& formation,
+                  const PeerLinks& peer_links)
+      : options_(options), formation_(formation), peer_links_(peer_links) {}
 
   // -- For the driver --
   // Returns the members to which this node has dialled a link. Such a link always carries data, so it
@@ -45,10 +39,10 @@ class ClientAddresses {
   void OnProbed(NodeId member, std::string error);
   // Reports that the queue of this node's client port may overflow. Clients can cause that, so this
   // node does not count as hidden for a while.
-  void OnOverload();
+  void OnOverload(LocalTime now) { overloaded_at_ = now; }
 
   // Call several times a second.
-  void Update();
+  void Update(LocalTime now);
   // Returns whether this node reaches the client address of `member`, or nullopt if it is unknown.
   [[nodiscard]] std::optional<bool> Reaches(NodeId member) const;
   // Returns true if some other node is known to reach the client address of `member`.
@@ -72,7 +66,8 @@ class ClientAddresses {
     std::string error;
   };
 
-  const NodeContext& context_;
+  const NodeOptions& options_;
+  const Formation& formation_;
   const PeerLinks& peer_links_;
   std::map<NodeId, Result> results_;
   bool is_hidden_ = false;

@@ -31,16 +31,10 @@
 #include "consensus/raft/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
+#include "server/node/peers/digest_wire.h"
 #include "server/state/types.h"
 
 namespace lockd::node {
-
-// The state after this entry has this digest.
-struct DigestPoint {
-  raft::Index index;
-  state::Digest digest;
-  friend bool operator==(const DigestPoint&, const DigestPoint&) = default;
-};
 
 class DigestWatch {
  public:

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -13,7 +15,49 @@
 
 namespace lockd::node {
 
-void HealthMonitor::Sample() {
+void Health::OnMessage(const raft::Message& message) {
+  leader_watch_.OnHeard(message.from, context_.now);
+  catch_up_.OnMessage(message);
+  if (const auto* reply = std::get_if<raft::SnapshotChunkReply>(&message.body)) {
+    liveness_.OnSnapshotReply(message.from, *reply);
+  }
+}
+
+void Health::OnAddressProbed(NodeId member, std::string error) {
+  addresses_.OnProbed(member, std::move(error));
+  PublishFindings();  // The result should not wait for the next sample.
+}
+
+void Health::CheckDisk(int64_t in_flight_ns) {
+  // Raft's ticks leave out most of the time for which the process was paused. The limit is half of
+  // that at which a leader steps down without a successor.
+  const raft::Core& core = context_.raft->core();
+  const std::optional<raft::Tick> began = core.log().oldest_write_began();
+  const bool is_hanging = began && core.now() - *began > core.options().write_stall_ticks_max / 2;
+  slow_disk_.OnTime(context_.now, in_flight_ns, is_hanging);
+  const bool is_slow = slow_disk_.is_slow();
+  if (std::exchange(is_disk_logged_as_slow_, is_slow) == is_slow) return;
+  if (is_slow) {
+    context_.outbox.Warn(absl::StrCat("the disk is slow: log writes take longer than ",
+                                      FormatDurationMs(context_.options.slow_disk_ms),
+                                      " (--slow-disk-threshold) or hang; check the disk"));
+  } else {
+    context_.outbox.Note("the disk is no longer slow");
+  }
+}
+
+void Health::PublishDiskState() {
+  peer_links_.SetHasDiskSpace(disk_space_.is_known_to_suffice());
+  peer_links_.SetHasSlowDisk(!slow_disk_.is_fast());
+}
+
+void Health::Housekeep() {
+  digests_.OnTime(context_.now);
+  leader_watch_.OnTime(context_.now);
+  if (context_.now >= next_sample_at_) Sample();
+}
+
+void Health::Sample() {
   next_sample_at_ = AddMs(context_.now, kSampleMs);
   liveness_.Update();
   const raft::Raft& raft = *context_.raft;
@@ -25,8 +69,7 @@ void HealthMonitor::Sample() {
   if (raft.commit_index() != sampled_commit_) committed_at_ = context_.now;
   sampled_commit_ = raft.commit_index();
   catch_up_.Sample(context_.now, raft.commit_index(), context_.applied.index);
-  progress_.Update();
-  addresses_.Update();
+  addresses_.Update(context_.now);
   PublishFindings();
 
   Problems problems = SampledProblems();
@@ -35,16 +78,16 @@ void HealthMonitor::Sample() {
   LogChanges(problems);
 }
 
-void HealthMonitor::PublishFindings() {
-  for (const state::Member& peer : context_.formation.peers()) {
+void Health::PublishFindings() {
+  for (const state::Member& peer : formation_.peers()) {
     const std::optional<bool> reaches = addresses_.Reaches(peer.node_id);
     peer_links_.SetFeedbackFor(peer.node_id, {.address_works = reaches == true,
                                               .address_fails = reaches == false,
-                                              .is_stalled = progress_.IsStalled(peer.node_id)});
+                                              .is_stalled = liveness_.IsStalled(peer.node_id)});
   }
 }
 
-void HealthMonitor::LogChanges(const Problems& problems) {
+void Health::LogChanges(const Problems& problems) {
   static constexpr ProblemId kLogged[] = {"member_stalled", "address_unreachable", "failover_slow",
                                           "files_missing",  "disk_stalled",        "audit_failing"};
   for (const ProblemId id : kLogged) {
@@ -59,7 +102,7 @@ void HealthMonitor::LogChanges(const Problems& problems) {
   }
 }
 
-Problems HealthMonitor::SampledProblems() const {
+Problems Health::SampledProblems() const {
   Problems problems = reported_;
   if (context_.raft->is_leader()) {
     FindFollowerProblems(&problems);
@@ -71,7 +114,7 @@ Problems HealthMonitor::SampledProblems() const {
   return problems;
 }
 
-void HealthMonitor::Fill(pb::StatusReply* status) const {
+void Health::Fill(pb::StatusReply* status) const {
   for (pb::MemberRecord& member : *status->mutable_members()) {
     const MemberLiveness::Finding finding = liveness_.Of(NodeId{member.node_id()});
     member.set_liveness(finding.liveness);
@@ -100,16 +143,16 @@ void HealthMonitor::Fill(pb::StatusReply* status) const {
   }
 }
 
-void HealthMonitor::FindLeaderProblems(Problems* problems) const {
+void Health::FindLeaderProblems(Problems* problems) const {
   const raft::Raft& raft = *context_.raft;
   if (context_.is_loading) {
     problems->Set("loading", "this node is loading its snapshot");
-  } else if (context_.is_forming() || !context_.formation.participates()) {
-    const std::string reason = context_.formation.WaitsFor();
+  } else if (formation_.is_forming() || !formation_.participates()) {
+    const std::string reason = formation_.WaitsFor();
     problems->Set("not_joined", absl::StrCat("this node has not joined a cluster yet",
                                              reason.empty() ? "" : ": ", reason));
-  } else if (raft.is_leader() && !context_.sole_voter_refusal.empty()) {
-    problems->Set("not_joined", context_.sole_voter_refusal);
+  } else if (raft.is_leader() && !peers_.sole_voter_refusal().empty()) {
+    problems->Set("not_joined", peers_.sole_voter_refusal());
   } else if (raft.is_leader()) {
     // A follower whose disk hangs still answers heartbeats, so the leader does not step down.
     if (stalled_since_ && raft.commit_index() == sampled_commit_ &&
@@ -142,21 +185,21 @@ void HealthMonitor::FindLeaderProblems(Problems* problems) const {
   }
 }
 
-std::string HealthMonitor::DownMembers() const {
+std::string Health::DownMembers() const {
   std::vector<std::string> down;
-  for (const state::Member& member : context_.formation.members()) {
+  for (const state::Member& member : formation_.members()) {
     if (liveness_.Of(member.node_id).liveness != pb::LIVENESS_DOWN) continue;
     down.push_back(absl::StrCat("node ", member.node_id, " at ", member.peer_address));
   }
   return absl::StrJoin(down, ", ");
 }
 
-void HealthMonitor::FindMemberProblems(Problems* problems) const {
+void Health::FindMemberProblems(Problems* problems) const {
   if (context_.is_loading) return;
   if (const std::string down = DownMembers(); !down.empty()) {
     problems->Set("member_down", "no contact with " + down);
   }
-  for (const state::Member& peer : context_.formation.peers()) {
+  for (const state::Member& peer : formation_.peers()) {
     // An outdated address in --peers may lead to another node, although the member is connected.
     const PeerLinks::Rejection* const rejection = peer_links_.RejectionOf(peer.node_id);
     if (rejection != nullptr && !peer_links_.IsLinked(peer.node_id)) {
@@ -167,14 +210,14 @@ void HealthMonitor::FindMemberProblems(Problems* problems) const {
   }
 }
 
-void HealthMonitor::FindFollowerProblems(Problems* problems) const {
+void Health::FindFollowerProblems(Problems* problems) const {
   const raft::Raft& raft = *context_.raft;
   std::vector<std::string> lagging;
   std::vector<std::string> stalled;
-  for (const state::Member& peer : context_.formation.peers()) {
+  for (const state::Member& peer : formation_.peers()) {
     const raft::Index matched = std::min(raft.MatchIndexOf(peer.node_id), raft.commit_index());
     const uint64_t lag = raft.commit_index().value() - matched.value();
-    if (progress_.IsStalled(peer.node_id)) {
+    if (liveness_.IsStalled(peer.node_id)) {
       stalled.push_back(absl::StrCat("node ", peer.node_id, " is ", lag, " log entries behind"));
     }
     if (lag > kLagEntriesMax && liveness_.HeardMsAgo(peer.node_id)) {
@@ -185,11 +228,11 @@ void HealthMonitor::FindFollowerProblems(Problems* problems) const {
   if (stalled.empty()) return;
   problems->Set("member_stalled",
                 absl::StrCat(absl::StrJoin(stalled, ", "), ", with no progress for over ",
-                             FormatDurationMs(progress_.timeout_ms()),
+                             FormatDurationMs(liveness_.stall_timeout_ms()),
                              "; check the disk there, and whether large packets arrive (MTU)"));
 }
 
-void HealthMonitor::FindSlowFailover(Problems* problems) const {
+void Health::FindSlowFailover(Problems* problems) const {
   // By default, `lockctl lock` stops its job 2.5 s after the last reply. The other half is for the
   // time since that reply, and for finding the new leader.
   constexpr int64_t kToleratedMs = 1'250;
@@ -205,7 +248,7 @@ void HealthMonitor::FindSlowFailover(Problems* problems) const {
       });
   if (!step_ms) return;
   // The steps are the candidate's vote, the other votes, the first entry and the first request.
-  const int64_t failover_ms = context_.election_ms_max() + 4 * *step_ms;
+  const int64_t failover_ms = delays.election_ms_max() + 4 * *step_ms;
   if (failover_ms <= std::max(kToleratedMs, 2 * context_.options.election_ms_max)) return;
   problems->Set("failover_slow",
                 absl::StrCat("a failover would take about ", FormatDurationMs(failover_ms),
@@ -214,36 +257,35 @@ void HealthMonitor::FindSlowFailover(Problems* problems) const {
                              FormatDurationMs(4 * failover_ms), " to survive it"));
 }
 
-void HealthMonitor::FindDiskProblems(Problems* problems) const {
+void Health::FindDiskProblems(Problems* problems) const {
   const raft::Raft& raft = *context_.raft;
-  if (context_.disk_space.is_low()) {
-    const std::vector<state::Member>& peers = context_.formation.peers();
+  if (disk_space_.is_low()) {
+    const std::vector<state::Member>& peers = formation_.peers();
     const bool has_successor = std::any_of(peers.begin(), peers.end(), [&](const auto& peer) {
       return raft::IsVoter(raft.configuration(), peer.node_id) && raft.HasHeardOf(peer.node_id) &&
              peer_links_.HasDiskSpace(peer.node_id);
     });
     if (raft.is_leader() && !has_successor) {
-      problems->Set("disk_full", context_.disk_space.Refusal());
+      problems->Set("disk_full", disk_space_.Refusal());
     } else {
-      problems->Set(
-          "disk_low",
-          absl::StrCat("the disk has ", context_.disk_space.free_bytes().value_or(0) >> 20,
-                       " MiB free, less than --disk-reserve; as the leader, this node "
-                       "would refuse new sessions and acquires"));
+      problems->Set("disk_low",
+                    absl::StrCat("the disk has ", disk_space_.free_bytes().value_or(0) >> 20,
+                                 " MiB free, less than --disk-reserve; as the leader, this node "
+                                 "would refuse new sessions and acquires"));
     }
   }
   const uint64_t stall_ticks = raft.core().options().write_stall_ticks_max;
   const std::optional<raft::Tick> began = raft.log().oldest_write_began();
   if (stall_ticks != 0 && began && raft.core().now() - *began > stall_ticks) {
     problems->Set("disk_stalled", "a write to the log does not complete; check the disk");
-  } else if (context_.slow_disk.is_slow()) {
+  } else if (slow_disk_.is_slow()) {
     problems->Set("disk_slow", absl::StrCat("writes to the log take longer than ",
                                             FormatDurationMs(context_.options.slow_disk_ms),
                                             "; check the disk"));
   }
-  if (!context_.snapshots.failure.empty()) {
-    problems->Set("snapshot_failed", "the last snapshot failed, so the log keeps growing: " +
-                                         context_.snapshots.failure);
+  if (!snapshot_failure_.empty()) {
+    problems->Set("snapshot_failed",
+                  "the last snapshot failed, so the log keeps growing: " + snapshot_failure_);
   }
 }
 

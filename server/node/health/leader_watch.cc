@@ -22,7 +22,7 @@ std::string RoundDuration(int64_t ms) {
 
 void LeaderWatch::OnOfficeLost(LocalTime now) {
   // A reachable voter replies to several heartbeats in this time.
-  const std::vector<NodeId> missing = SilentVoters(now, context_.election_ms_min() / 2);
+  const std::vector<NodeId> missing = SilentVoters(now, delays_.election_ms_min() / 2);
   if (context_.is_stopping || IsMajorityWithout(missing)) return;
   context_.outbox.Warn(absl::StrCat("lost the majority: ", Name(missing),
                                     " not responding, so this node is no longer the leader"));
@@ -46,7 +46,7 @@ void LeaderWatch::OnTime(LocalTime now) {
   const int64_t without_ms = MsBetween(*since_, now);
   if (without_ms < warn_after_ms_) return;
   // A voter sends nothing while it awaits a slow election.
-  const int64_t election_ms = 4 * (context_.round_trip_ms + context_.sync_ms);
+  const int64_t election_ms = 4 * (delays_.majority_round_trip_ms() + delays_.majority_sync_ms());
   std::vector<NodeId> missing = SilentVoters(now, warn_after_ms_ / 2 + election_ms);
   if (told_at_) {
     const int64_t pause_ms = missing == told_missing_ ? kAgainMs : kAgainIfChangedMs;
@@ -90,7 +90,7 @@ std::string LeaderWatch::Name(const std::vector<NodeId>& nodes) const {
   std::vector<std::string> names;
   names.reserve(nodes.size());
   for (const NodeId node : nodes) {
-    const std::vector<state::Member>& members = context_.formation.members();
+    const std::vector<state::Member>& members = formation_.members();
     const auto member =
         std::find_if(members.begin(), members.end(),
                      [node](const state::Member& each) { return each.node_id == node; });

@@ -23,14 +23,18 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "server/node/context.h"
+#include "server/node/peers/formation.h"
+#include "server/node/peers/peer_delays.h"
 
 namespace lockd::node {
 
 class LeaderWatch {
  public:
-  // `context` must outlive this object.
-  explicit LeaderWatch(NodeContext& context)
+  // All arguments must outlive this object.
+  LeaderWatch(NodeContext& context, const Formation& formation, const PeerDelays& delays)
       : context_(context),
+        formation_(formation),
+        delays_(delays),
         warn_after_ms_(std::max<int64_t>(2'000, 4 * context.options.election_ms_max)) {}
 
   // Call for each Raft message from `node`.
@@ -62,6 +66,8 @@ class LeaderWatch {
   [[nodiscard]] std::string Name(const std::vector<NodeId>& nodes) const;
 
   NodeContext& context_;
+  const Formation& formation_;
+  const PeerDelays& delays_;
   const int64_t warn_after_ms_;
   std::map<NodeId, LocalTime> heard_at_;
   std::optional<LocalTime> since_;    // when the leader was lost

@@ -1,6 +1,7 @@
 #include "server/node/health/member_liveness.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -12,11 +13,12 @@ void MemberLiveness::Update() {
     leading_since_.reset();
   } else {
     if (!leading_since_) leading_since_ = context_.now;
-    for (const state::Member& peer : context_.formation.peers()) {
+    for (const state::Member& peer : formation_.peers()) {
       if (IsSilent(peer.node_id)) silent.push_back(peer.node_id);
     }
   }
   peer_links_.SetSilentMembers(std::move(silent));
+  UpdateProgress();
 }
 
 std::optional<int64_t> MemberLiveness::HeardMsAgo(NodeId member) const {
@@ -43,6 +45,46 @@ MemberLiveness::Finding MemberLiveness::Of(NodeId member) const {
   if (!leader_ms || silent == nullptr) return {};
   const bool is_silent = std::find(silent->begin(), silent->end(), member) != silent->end();
   return {is_silent ? pb::LIVENESS_DOWN : pb::LIVENESS_UP, *leader_ms};
+}
+
+void MemberLiveness::OnSnapshotReply(NodeId from, const raft::SnapshotChunkReply& reply) {
+  const auto found = followers_.find(from);
+  if (found == followers_.end()) return;
+  Follower& follower = found->second;
+  if (std::exchange(follower.snapshot_offset, reply.next_offset) < reply.next_offset) {
+    follower.since = context_.now;
+  }
+}
+
+void MemberLiveness::UpdateProgress() {
+  const raft::Raft& raft = *context_.raft;
+  if (!raft.is_leader()) {
+    followers_.clear();
+    return;
+  }
+  for (const state::Member& peer : formation_.peers()) {
+    const NodeId id = peer.node_id;
+    Follower& follower = followers_.try_emplace(id, Follower{.since = context_.now}).first->second;
+    const raft::Index matched = raft.MatchIndexOf(id);
+    const bool is_gone = !peer_links_.HasAnyLink(id) && !IsInContact(id);
+    if (matched != follower.matched || matched >= raft.commit_index() || is_gone) {
+      follower.since = context_.now;
+    }
+    follower.matched = matched;
+  }
+}
+
+bool MemberLiveness::IsStalled(NodeId member) const {
+  const auto found = followers_.find(member);
+  return found != followers_.end() && IsInContact(member) &&
+         context_.now >= AddMs(found->second.since, stall_timeout_ms()) &&
+         context_.raft->MatchIndexOf(member) == found->second.matched &&
+         found->second.matched < context_.raft->commit_index();
+}
+
+bool MemberLiveness::IsInContact(NodeId member) const {
+  const std::optional<LocalTime> heard_at = leader_watch_.HeardAt(member);
+  return heard_at && context_.now < AddMs(*heard_at, stall_timeout_ms());
 }
 
 }  // namespace lockd::node

@@ -90,7 +90,7 @@ void DialPolicy::SetRest(Target& target, LocalTime now) {
   target.due = std::min(target.due, target.tried_at + after_ms * kNanosPerMilli);
 }
 
-LocalTime DialPolicy::NextDue() const {
+LocalTime DialPolicy::NextWakeup() const {
   LocalTime next = kNeverLocal;
   for (const auto& [peer, target] : targets_) {
     if (target.state != State::kUp) next = std::min(next, target.due);

@@ -66,7 +66,7 @@ class DialPolicy {
   [[nodiscard]] std::vector<PeerDial> TakeDue(const std::vector<state::Member>& peers,
                                               LocalTime now);
   // Returns when TakeDue() next has work, or kNeverLocal.
-  [[nodiscard]] LocalTime NextDue() const;
+  [[nodiscard]] LocalTime NextWakeup() const;
 
  private:
   enum class State : uint8_t { kResting, kDialling, kUp };

@@ -13,11 +13,18 @@
 #include "absl/status/statusor.h"
 #include "consensus/raft/types.h"
 #include "protocol/frame.h"
-#include "server/node/health/digest_watch.h"
 #include "server/node/outbox.h"
 #include "server/node/types.h"
+#include "server/state/digest.h"
 
 namespace lockd::node {
+
+// The state after this entry has this digest.
+struct DigestPoint {
+  raft::Index index;
+  state::Digest digest;
+  friend bool operator==(const DigestPoint&, const DigestPoint&) = default;
+};
 
 struct DigestMessage {
   enum class Kind : uint8_t { kReport, kVerdict };

@@ -120,6 +120,7 @@ class Formation {
   [[nodiscard]] raft::Term term_floor() const { return term_floor_; }
 
   [[nodiscard]] ClusterId cluster_id() const { return cluster_id_; }
+  [[nodiscard]] bool is_forming() const { return cluster_id_.is_zero(); }
   // As applied; before that, as this node was started with.
   [[nodiscard]] const std::vector<state::Member>& members() const { return members_; }
   // Whom to keep a link to, ascending: members that are applied or stand in the log, and guests. Of

@@ -86,6 +86,13 @@ std::optional<int64_t> PeerDelays::SyncMs(NodeId node) const {
   return std::min<int64_t>(probe->sync_ms(), RecentDelays::kMsMax);
 }
 
+void PeerDelays::MeasureMajority(const raft::Configuration& configuration) {
+  const auto round_trip = [this](NodeId id) { return RoundTripMs(id); };
+  const auto sync = [this](NodeId id) { return SyncMs(id); };
+  majority_round_trip_ms_ = MajorityDelayMs(configuration, round_trip).value_or(0);
+  majority_sync_ms_ = MajorityDelayMs(configuration, sync).value_or(0);
+}
+
 std::optional<int64_t> MajorityDelayMs(const raft::Configuration& configuration,
                                        absl::FunctionRef<std::optional<int64_t>(NodeId)> delay_ms) {
   // ReachedByMajority() prefers high numbers, and returns zero if there are no voters.

@@ -27,7 +27,11 @@ namespace lockd::node {
 class PeerDelays {
  public:
   explicit PeerDelays(const NodeOptions& options)
-      : self_(options.node_id), heartbeat_ms_(options.heartbeat_ms), random_(~options.seed) {}
+      : self_(options.node_id),
+        heartbeat_ms_(options.heartbeat_ms),
+        election_ms_min_(options.election_ms_min),
+        election_ms_max_(options.election_ms_max),
+        random_(~options.seed) {}
 
   void OnSync(int64_t took_ns) { syncs_.Add(took_ns); }
   // The probe counts as received at the next OnTime().
@@ -37,7 +41,7 @@ class PeerDelays {
 
   // Returns true if it is time to send probes, and schedules the next ones.
   [[nodiscard]] bool TakeDue();
-  [[nodiscard]] LocalTime next_due() const { return next_due_; }
+  [[nodiscard]] LocalTime NextWakeup() const { return next_due_; }
   // Returns a probe with the timestamps and the sync time.
   [[nodiscard]] pb::PeerProbe ProbeFor(NodeId peer) const;
 
@@ -46,6 +50,20 @@ class PeerDelays {
   [[nodiscard]] std::optional<int64_t> RoundTripMs(NodeId node) const;
   [[nodiscard]] std::optional<int64_t> MedianRoundTripMs(NodeId node) const;
   [[nodiscard]] std::optional<int64_t> SyncMs(NodeId node) const;
+
+  // Updates the delays of the fastest majority, which are zero while they are unknown.
+  void MeasureMajority(const raft::Configuration& configuration);
+  [[nodiscard]] int64_t majority_round_trip_ms() const { return majority_round_trip_ms_; }
+  [[nodiscard]] int64_t majority_sync_ms() const { return majority_sync_ms_; }
+  // The configured timeouts, extended for a reply that crosses the network.
+  [[nodiscard]] int64_t election_ms_min() const {
+    return election_ms_min_ + 2 * majority_round_trip_ms_;
+  }
+  [[nodiscard]] int64_t election_ms_max() const {
+    return election_ms_max_ + 2 * majority_round_trip_ms_;
+  }
+  // The same for an exchange that also waits for disks, such as an election.
+  [[nodiscard]] int64_t campaign_ms() const { return election_ms_max() + 3 * majority_sync_ms_; }
 
  private:
   static constexpr int64_t kIntervalHeartbeatsMax = 10;
@@ -64,11 +82,15 @@ class PeerDelays {
 
   const NodeId self_;
   const int64_t heartbeat_ms_;
+  const int64_t election_ms_min_;
+  const int64_t election_ms_max_;
   Random random_;
   LocalTime now_;
   LocalTime next_due_;
   RecentDelays syncs_;
   std::map<NodeId, Peer> peers_;
+  int64_t majority_round_trip_ms_ = 0;
+  int64_t majority_sync_ms_ = 0;
 };
 
 // Returns the delay of the fastest majority, or nullopt if the delays of too few voters are known.

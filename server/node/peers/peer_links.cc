@@ -399,8 +399,8 @@ void PeerLinks::OnTime(LocalTime now) {
   for (PeerDial& dial : addresses.TakeChecks(formation_.peers())) outbox_.Dial(std::move(dial));
 }
 
-LocalTime PeerLinks::NextDeadline() const {
-  LocalTime next = std::min(frame_deadlines_.Next(), dial_policy_.NextDue());
+LocalTime PeerLinks::NextWakeup() const {
+  LocalTime next = std::min(frame_deadlines_.NextWakeup(), dial_policy_.NextWakeup());
   for (const auto& [id, link] : links_) {
     if (link.hello_deadline) next = std::min(next, *link.hello_deadline);
   }

@@ -133,7 +133,7 @@ class PeerLinks {
   // it would be another one, and dials.
   void OnTime(LocalTime now);
   // When OnTime has something to do; kNeverLocal: nothing.
-  [[nodiscard]] LocalTime NextDeadline() const;
+  [[nodiscard]] LocalTime NextWakeup() const;
 
   // Dropped when there is no good link: the core expects messages to be lost, and so does the
   // digest watch. Its messages are dropped too when one side does not know them.

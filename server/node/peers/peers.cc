@@ -20,19 +20,50 @@ const state::Member* MemberWithId(const std::vector<state::Member>& members, Nod
   return found == members.end() ? nullptr : &*found;
 }
 
+pb::MemberRole WireOf(state::MemberRole role) {
+  switch (role) {
+    case state::MemberRole::kVoter:
+      return pb::MEMBER_ROLE_VOTER;
+    case state::MemberRole::kLearner:
+      return pb::MEMBER_ROLE_LEARNER;
+    case state::MemberRole::kIncoming:
+      return pb::MEMBER_ROLE_INCOMING;
+    case state::MemberRole::kOutgoing:
+      return pb::MEMBER_ROLE_OUTGOING;
+  }
+  return pb::MEMBER_ROLE_UNSPECIFIED;
+}
+
 }  // namespace
 
-bool Membership::AdoptFromState() {
+Peers::Peers(NodeContext& context, const raft::RecoveredLog& recovered)
+    : context_(context), formation_(context.options, recovered) {
+  links_.SetAcknowledged([this](NodeId node) { return context_.raft->MatchIndexOf(node); });
+}
+
+void Peers::FillMembers(google::protobuf::RepeatedPtrField<pb::MemberRecord>* members) const {
+  for (const state::Member& member : formation_.members()) {
+    pb::MemberRecord* record = members->Add();
+    record->set_node_id(member.node_id.value());
+    record->set_peer_address(member.peer_address);
+    record->set_client_address(formation_.ClientAddressOf(member.node_id));
+    // Only whether it was seen: who knows an incarnation can pass for that node.
+    record->set_incarnation(member.incarnation.is_zero() ? 0 : 1);
+    record->set_role(WireOf(member.role));
+  }
+}
+
+bool Peers::AdoptFromState() {
   adopted_ = context_.database->members();
   adopted_last_id_ = context_.database->last_node_id();
   LogChanges();
   const MemberHistory history{.initial = context_.options.bootstrap_members,
                               .current = ConfigurationOf(adopted_),
                               .last_id = adopted_last_id_};
-  context_.sole_voter_refusal =
+  sole_voter_refusal_ =
       SoleVoterRefusal(context_.options.node_id, history, context_.options.address_hints);
-  const Verdict verdict = context_.formation.SetApplied(context_.database->cluster_id(), adopted_,
-                                                        context_.database->last_node_id());
+  const Verdict verdict = formation_.SetApplied(context_.database->cluster_id(), adopted_,
+                                                context_.database->last_node_id());
   switch (verdict.kind) {
     case Verdict::Kind::kRemoved:
       removal_message_ = verdict.message;
@@ -45,10 +76,10 @@ bool Membership::AdoptFromState() {
   }
 }
 
-void Membership::OnStateChanged() {
+void Peers::OnStateChanged() {
   const ClusterId cluster_id = context_.database->cluster_id();
   if (cluster_id.is_zero()) return;
-  if (cluster_id == context_.formation.cluster_id() && context_.database->members() == adopted_ &&
+  if (cluster_id == formation_.cluster_id() && context_.database->members() == adopted_ &&
       context_.database->last_node_id() == adopted_last_id_) {
     return;
   }
@@ -61,14 +92,14 @@ void Membership::OnStateChanged() {
               " the state has other members than the configuration of entry ",
               raft.configuration_index());
   // A joining node has no configuration until its log reaches the entry that added it.
-  if (context_.formation.joins()) return;
+  if (formation_.joins()) return;
   context_.outbox.Die(
       kExitWrongDirectory,
       absl::StrCat("this node was started with different members than cluster ", cluster_id,
                    " was formed with; restart it, and it will use the cluster's members"));
 }
 
-void Membership::FollowLog() {
+void Peers::FollowLog() {
   const bool has_change = context_.raft->configuration_index() > context_.applied.index;
   if (!std::exchange(has_unapplied_change_, has_change) && !has_change) return;
   std::vector<state::Member> added;
@@ -76,10 +107,10 @@ void Membership::FollowLog() {
     if (placed.index <= context_.applied.index) continue;
     for (state::Member& member : AddedBy(placed.change)) added.push_back(std::move(member));
   }
-  context_.formation.SetAddedInLog(std::move(added));
+  formation_.SetAddedInLog(std::move(added));
 }
 
-void Membership::LogChanges() {
+void Peers::LogChanges() {
   const std::vector<state::Member> before = std::exchange(logged_, context_.database->members());
   if (before.empty() || context_.applied.index <= replayed_through_) return;
   const auto note = [this](const state::Member& member, absl::string_view change) {
@@ -101,7 +132,7 @@ void Membership::LogChanges() {
   }
 }
 
-void Membership::ExitIfExcluded() {
+void Peers::ExitIfExcluded() {
   if (removal_message_) context_.outbox.Die(kExitRemoved, *removal_message_);
   // With --feature-level-max, a node behaves like an older version of lockd. Such a version exits
   // when the cluster's level is too high for it, because it might not understand later entries.
@@ -112,6 +143,30 @@ void Membership::ExitIfExcluded() {
       absl::StrCat("the cluster is at feature level ", level,
                    ", which cannot be lowered, but this node was started with --feature-level-max ",
                    context_.options.feature_level_max, ": start it without that flag"));
+}
+
+// The entries of a restored backup do not count as progress, because this node has never
+// acknowledged them.
+void Peers::PublishProgress() {
+  const raft::Raft& raft = *context_.raft;
+  const std::optional<raft::SnapshotId>& backup = context_.options.restored_from;
+  const bool is_untouched = formation_.IsUntouched(raft.last_index(), raft.term());
+  links_.SetOwnProgress(raft.last_index() > (backup ? backup->base.index : raft::Index{0}),
+                        is_untouched ? raft::Term{0} : raft.term(), raft.last_index());
+}
+
+void Peers::Housekeep(const std::string& obstacle) {
+  links_.OnTime(context_.now);
+  std::string reason = formation_.WaitsFor();
+  if (reason.empty()) reason = obstacle;
+  if (reason == logged_waiting_reason_) return;
+  logged_waiting_reason_ = reason;
+  context_.outbox.Note(reason.empty() ? "now an active member of the cluster" : std::move(reason));
+}
+
+LocalTime Peers::NextWakeup(Timers timers) const {
+  if (timers == Timers::kEveryTurn) return removal_message_ ? context_.now : kNeverLocal;
+  return std::min(links_.NextWakeup(), participates() ? links_.delays().NextWakeup() : kNeverLocal);
 }
 
 }  // namespace lockd::node

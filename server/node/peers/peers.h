@@ -1,9 +1,10 @@
-// Membership: keeps `context.formation`, and with it the peer links, in step with the members in
-// the applied state and in the log. It also makes the node exit if it cannot remain a member.
+// Peers: the part of a node that knows the other nodes. It owns the members and the links to them,
+// and keeps both in step with the applied state and the log. It makes the node exit if it cannot
+// remain a member.
 //
 // Nodes that are first started or restored without --peers each bootstrap a cluster, and these
 // clusters would grant the same locks even after the flag is corrected. So while a sole voter's
-// --peers names a node that was never a member, `context.sole_voter_refusal` is set. The node then
+// --peers names a node that was never a member, sole_voter_refusal() is set. The node then
 // serves only operators' requests, which let it grow.
 //
 // Threading: pure value.
@@ -14,16 +15,33 @@
 #include <string>
 #include <vector>
 
+#include "protocol/lock.pb.h"
 #include "server/node/context.h"
+#include "server/node/peers/formation.h"
+#include "server/node/peers/peer_links.h"
 #include "server/state/types.h"
 
 namespace lockd::node {
 
-class Membership {
+class Peers {
  public:
   // `context` must outlive this object.
-  explicit Membership(NodeContext& context) : context_(context) {}
+  Peers(NodeContext& context, const raft::RecoveredLog& recovered);
 
+  [[nodiscard]] Formation& formation() { return formation_; }
+  [[nodiscard]] const Formation& formation() const { return formation_; }
+  [[nodiscard]] PeerLinks& links() { return links_; }
+  [[nodiscard]] const PeerLinks& links() const { return links_; }
+  // Returns true if this node may vote, campaign and acknowledge. It then stays true.
+  [[nodiscard]] bool participates() const {
+    return context_.has_started && formation_.participates();
+  }
+  // If not empty, this node is a sole voter that serves no sessions for this reason.
+  [[nodiscard]] const std::string& sole_voter_refusal() const { return sole_voter_refusal_; }
+  // Lists the applied members, with the client addresses that they announce now.
+  void FillMembers(google::protobuf::RepeatedPtrField<pb::MemberRecord>* members) const;
+
+  // -- Following the members --
   // Passes the members of the applied state to the formation. Returns false if this node has been
   // removed or cannot be a member of this cluster. The node then exits in this loop iteration or
   // the next.
@@ -41,15 +59,23 @@ class Membership {
   // Entries up to `index` are replayed from an earlier run, so their changes are not logged again.
   void set_replayed_through(raft::Index index) { replayed_through_ = index; }
 
-  // Call at the start of each loop iteration. Exits if this node was removed, or if the cluster's
-  // feature level is above the highest one that this node may run.
+  // -- The loop iteration --
+  // Exits if this node was removed, or if the cluster's feature level is above the highest one that
+  // this node may run.
   void ExitIfExcluded();
-  // Returns true if this node has been removed. The caller must then run the next loop iteration at
-  // once, in which ExitIfExcluded() makes the node exit.
-  [[nodiscard]] bool is_removed() const { return removal_message_.has_value(); }
+  // Updates what the hellos say about this node's log.
+  void PublishProgress();
+  // Times out, greets and dials. Logs why this node is not an active member yet, whenever the reason
+  // changes. `obstacle` is a further such reason, or empty.
+  void Housekeep(const std::string& obstacle);
+  [[nodiscard]] LocalTime NextWakeup(Timers timers) const;
 
  private:
   NodeContext& context_;
+  Formation formation_;
+  PeerLinks links_{context_.options, formation_, context_.outbox};
+  std::string sole_voter_refusal_;
+  std::string logged_waiting_reason_;
   std::vector<state::Member> adopted_;
   NodeId adopted_last_id_;
   std::vector<state::Member> logged_;

@@ -23,7 +23,7 @@ struct MemberHistory {
 [[nodiscard]] std::string UnknownPeers(const MemberHistory& members,
                                        const std::vector<state::Member>& peers);
 
-// Returns the reason why node `self` must not grant locks (see membership.h), or "" if it may.
+// Returns the reason why node `self` must not grant locks (see peers.h), or "" if it may.
 [[nodiscard]] std::string SoleVoterRefusal(NodeId self, const MemberHistory& members,
                                            const std::vector<state::Member>& peers);
 

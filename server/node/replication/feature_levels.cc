@@ -43,7 +43,7 @@ void FeatureLevels::OnApplied() {
 
 uint32_t FeatureLevels::LevelOf(NodeId member) const {
   if (member == context_.options.node_id) return context_.options.feature_level_max;
-  const PeerClaim* const claim = context_.formation.ClaimOf(member);
+  const PeerClaim* const claim = formation_.ClaimOf(member);
   return claim == nullptr ? 0 : claim->feature_level_max;
 }
 

@@ -30,14 +30,16 @@
 #include "server/node/clients/client_links.h"
 #include "server/node/clients/requests/pending_requests.h"
 #include "server/node/context.h"
+#include "server/node/peers/formation.h"
 #include "server/state/types.h"
 
 namespace lockd::node {
 
 class FeatureLevels {
  public:
-  // Both arguments must outlive this object.
-  FeatureLevels(NodeContext& context, ClientLinks& links) : context_(context), links_(links) {}
+  // All arguments must outlive this object.
+  FeatureLevels(NodeContext& context, const Formation& formation, ClientLinks& links)
+      : context_(context), formation_(formation), links_(links) {}
 
   // The maximum number of requests that may wait for the next level.
   static constexpr size_t kWaitingMax = 64;
@@ -81,6 +83,7 @@ class FeatureLevels {
   void AnswerWaiting(const std::string& held_back_by);
 
   NodeContext& context_;
+  const Formation& formation_;
   ClientLinks& links_;
   LocalTime next_look_;
   uint32_t proposed_ = 0;       // in this term, but not applied yet

@@ -102,7 +102,7 @@ std::string HandOver::WhyGivenUp() const {
 
 void HandOver::OnTime(LocalTime now) {
   if (!is_under_way()) return;
-  if (!deadline_) deadline_ = AddMs(now, context_.campaign_ms() + TargetDelayMs());
+  if (!deadline_) deadline_ = AddMs(now, delays_.campaign_ms() + TargetDelayMs());
   const raft::Raft& raft = *context_.raft;
   const NodeId leader = raft.leader_id();
   const bool is_decided = !leader.is_zero() && raft.transfer_target().is_zero();

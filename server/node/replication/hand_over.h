@@ -54,7 +54,7 @@ class HandOver {
   // At the end of a turn: decides whether it is over, and answers who waits.
   void OnTime(LocalTime now);
   // When it is over at the latest.
-  [[nodiscard]] LocalTime NextDeadline() const { return deadline_.value_or(kNeverLocal); }
+  [[nodiscard]] LocalTime NextWakeup() const { return deadline_.value_or(kNeverLocal); }
 
  private:
   // After a hand-over that was given up: each attempt holds up requests.

@@ -19,7 +19,7 @@ bool LeaderChoice::IsClearlyWorse(const Fitness& a, const Fitness& b) const {
 
 Handicap LeaderChoice::OwnHandicap(bool has_slow_disk) const {
   if (addresses_.is_hidden() && IsAnyVoterReachable()) return Handicap::kHidden;
-  if (context_.disk_space.is_low()) return Handicap::kFullDisk;
+  if (disk_space_.is_low()) return Handicap::kFullDisk;
   return has_slow_disk ? Handicap::kSlowDisk : Handicap::kNone;
 }
 
@@ -90,7 +90,7 @@ void LeaderChoice::OnMeasured() {
                       [&delays](NodeId id) { return delays.MedianRoundTripMs(id); });
   majority_ms_ = majority_ms ? std::max<int64_t>(*majority_ms, 1) : 0;
   if (accepted_ms_ == 0) accepted_ms_ = majority_ms_;
-  for (const state::Member& peer : context_.formation.peers()) {
+  for (const state::Member& peer : formation_.peers()) {
     const pb::PeerProbe* probe = delays.LastProbeOf(peer.node_id);
     if (probe != nullptr && raft::Term{probe->chosen_for_term()} > chosen_term_) {
       OnOperatorChoice(context_.options.node_id, raft::Term{probe->chosen_for_term()});
@@ -112,7 +112,7 @@ void LeaderChoice::OnMeasured() {
 }
 
 bool LeaderChoice::IsSlowerThanAnother() const {
-  const Fitness own{OwnHandicap(context_.slow_disk.is_slow()), majority_ms_};
+  const Fitness own{OwnHandicap(slow_disk_.is_slow()), majority_ms_};
   const bool is_chosen = chosen_ == context_.options.node_id && chosen_term_ == context_.led_term;
   if (is_chosen && !IsClearlyWorse(own, {own.handicap, accepted_ms_})) return false;
   const std::vector<NodeId> better = CandidatesBetterThan(own);
@@ -133,7 +133,7 @@ void LeaderChoice::Report(NodeId peer, pb::PeerProbe* probe) const {
 // round trips, because they change when that leader fails.
 bool LeaderChoice::GivesWay() const {
   const std::vector<NodeId> better =
-      CandidatesBetterThan({.handicap = OwnHandicap(context_.slow_disk.is_suspect())});
+      CandidatesBetterThan({.handicap = OwnHandicap(slow_disk_.is_suspect())});
   return std::any_of(better.begin(), better.end(),
                      [this](NodeId id) { return id != context_.raft->leader_id(); });
 }
@@ -146,7 +146,7 @@ NodeId LeaderChoice::BestSuccessor() const {
 NodeId LeaderChoice::BetterLeader() const {
   const raft::Raft& raft = *context_.raft;
   const bool is_slower = evidence_ns_ == kEvidenceMs * kNanosPerMilli;
-  const Fitness own{OwnHandicap(context_.slow_disk.is_slow()), is_slower ? majority_ms_ : 0};
+  const Fitness own{OwnHandicap(slow_disk_.is_slow()), is_slower ? majority_ms_ : 0};
   std::vector<NodeId> better = CandidatesBetterThan(own);
   if (own.handicap == Handicap::kSlowDisk && !is_slower) {
     // A transfer only helps if the successor is part of a majority that is faster than this disk.
@@ -167,7 +167,7 @@ void LeaderChoice::OnLeaving(NodeId successor) {
 }
 
 std::string LeaderChoice::WhyLeaving(NodeId successor) const {
-  const Handicap handicap = OwnHandicap(context_.slow_disk.is_slow());
+  const Handicap handicap = OwnHandicap(slow_disk_.is_slow());
   const Fitness other = FitnessOf(successor);
   if (handicap == other.handicap) {
     return absl::StrCat(

@@ -20,6 +20,9 @@
 #include "protocol/raft.pb.h"
 #include "server/node/context.h"
 #include "server/node/health/client_addresses.h"
+#include "server/node/health/disk_space.h"
+#include "server/node/health/slow_disk.h"
+#include "server/node/peers/formation.h"
 #include "server/node/peers/peer_links.h"
 
 namespace lockd::node {
@@ -36,8 +39,15 @@ struct Fitness {
 class LeaderChoice {
  public:
   // All must outlive this object.
-  LeaderChoice(NodeContext& context, const PeerLinks& peer_links, const ClientAddresses& addresses)
-      : context_(context), peer_links_(peer_links), addresses_(addresses) {}
+  LeaderChoice(NodeContext& context, const Formation& formation, const DiskSpace& disk_space,
+               const SlowDisk& slow_disk, const PeerLinks& peer_links,
+               const ClientAddresses& addresses)
+      : context_(context),
+        formation_(formation),
+        disk_space_(disk_space),
+        slow_disk_(slow_disk),
+        peer_links_(peer_links),
+        addresses_(addresses) {}
 
   // Call when an operator has asked that `node` lead `term`.
   void OnOperatorChoice(NodeId node, raft::Term term);
@@ -85,6 +95,9 @@ class LeaderChoice {
   [[nodiscard]] std::string WhyLeaving(NodeId successor) const;
 
   NodeContext& context_;
+  const Formation& formation_;
+  const DiskSpace& disk_space_;
+  const SlowDisk& slow_disk_;
   const PeerLinks& peer_links_;
   const ClientAddresses& addresses_;
   int64_t majority_ms_ = 0;  // as in Fitness

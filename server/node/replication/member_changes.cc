@@ -11,7 +11,6 @@
 #include "protocol/base/text.h"
 #include "protocol/limits.h"
 #include "server/node/peers/configurations.h"
-#include "server/node/status.h"
 #include "server/state/command.h"
 
 namespace lockd::node {
@@ -94,7 +93,7 @@ void MemberChanges::Answer(const Waiting& waiting, pb::ChangeMembersResult resul
   reply.set_result(result);
   reply.set_node_id(waiting.wire.node_id());
   reply.set_cluster_name(context_.options.cluster_name);
-  FillMembers(context_, reply.mutable_members());
+  peers_.FillMembers(reply.mutable_members());
   connections_.Reply(waiting.request, reply);
 }
 
@@ -203,7 +202,7 @@ absl::StatusOr<MemberChanges::Change> MemberChanges::ChangeVoters(
   std::vector<std::string> down;
   for (const NodeId voter : to.voters) {
     const bool is_up = voter == context_.options.node_id ||
-                       (peer_links_.HasAnyLink(voter) && context_.raft->HasHeardOf(voter));
+                       (peers_.links().HasAnyLink(voter) && context_.raft->HasHeardOf(voter));
     if (!is_up) down.push_back(absl::StrCat("node ", voter));
   }
   if (2 * down.size() < to.voters.size()) {
@@ -218,7 +217,8 @@ absl::StatusOr<MemberChanges::Change> MemberChanges::ChangeVoters(
 MemberChanges::Step MemberChanges::WaitOrRefuse(Waiting& waiting, absl::string_view action,
                                                 const absl::Status& reason) const {
   // A new leader may not have heard from a healthy follower yet.
-  if (!waiting.refuse_at) waiting.refuse_at = AddMs(context_.now, context_.election_ms_max());
+  if (!waiting.refuse_at)
+    waiting.refuse_at = AddMs(context_.now, peers_.links().delays().election_ms_max());
   if (context_.now < *waiting.refuse_at) return Wait{};
   return absl::FailedPreconditionError(
       absl::StrCat(action, " node ", waiting.wire.node_id(), " ", reason.message()));
@@ -283,7 +283,7 @@ std::optional<state::RegisterMember> MemberChanges::NextRegistration() const {
       if (std::optional<state::RegisterMember> move = MoveOf(member)) return move;
       continue;
     }
-    const PeerClaim* const claim = context_.formation.ClaimOf(member.node_id);
+    const PeerClaim* const claim = peers_.formation().ClaimOf(member.node_id);
     // One that does not understand what the log may hold is left outside.
     if (claim == nullptr || claim->feature_level_max < context_.database->feature_level()) continue;
     // The peer address stays the one that it was added with: an add asked again finds it by that.
@@ -319,7 +319,7 @@ std::optional<state::RegisterMember> MemberChanges::NextUpdate() const {
 // there.
 std::optional<state::RegisterMember> MemberChanges::MoveOf(const state::Member& member) const {
   const NodeOptions& own = context_.options;
-  const Formation& formation = context_.formation;
+  const Formation& formation = peers_.formation();
   state::RegisterMember move{{.node_id = member.node_id, .incarnation = member.incarnation}};
   if (member.node_id == own.node_id) {
     if (own.peer_address == member.peer_address || !formation.HasMoved()) return std::nullopt;

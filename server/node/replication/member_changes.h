@@ -36,7 +36,7 @@
 #include "server/node/clients/client_links.h"
 #include "server/node/clients/requests/pending_requests.h"
 #include "server/node/context.h"
-#include "server/node/peers/peer_links.h"
+#include "server/node/peers/peers.h"
 #include "server/node/replication/hand_over.h"
 #include "server/state/types.h"
 
@@ -51,11 +51,12 @@ class MemberChanges {
   static constexpr size_t kWaitingMax = 64;
 
   // All must outlive this.
-  MemberChanges(NodeContext& context, ClientLinks& connections, const PeerLinks& peer_links,
+  MemberChanges(NodeContext& context, const Peers& peers, ClientLinks& connections,
                 HandOver& hand_over)
       : context_(context),
+        peers_(peers),
         connections_(connections),
-        peer_links_(peer_links),
+
         hand_over_(hand_over) {}
 
   void On(const RequestRef& request, const pb::ChangeMembersRequest& wire);
@@ -107,8 +108,8 @@ class MemberChanges {
   void Answer(const Waiting& waiting, pb::ChangeMembersResult result);
 
   NodeContext& context_;
+  const Peers& peers_;
   ClientLinks& connections_;
-  const PeerLinks& peer_links_;
   HandOver& hand_over_;
   std::deque<Waiting> waiting_;
   raft::Index registering_;  // the newest registration

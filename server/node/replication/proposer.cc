@@ -49,7 +49,7 @@ void Proposer::Propose(bool has_housekeeping) {
   if (is_transferring()) return;  // ProposeMembers() may have started a transfer.
   if (!sources_.setting_changes.empty() && ProposeSettings()) return;
   const bool has_work = CommandsDueAt() <= context_.now ||
-                        sources_.keep_alives.due_at() <= context_.now || IsTimeEntryDue();
+                        sources_.keep_alives.NextWakeup() <= context_.now || IsTimeEntryDue();
   if (!has_work) return;
   if (raft().uncommitted_bytes() > 2 * context_.options.uncommitted_bytes_max) return;
   ProposeEntry(sources_.commands.Take(sources_.keep_alives, wall_now_));
@@ -60,10 +60,10 @@ void Proposer::Propose(bool has_housekeeping) {
 // state still has no cluster id then, the log contains no Bootstrap.
 void Proposer::ProposeBootstrap() {
   if (!raft().has_committed_in_term() || raft().applied_index() != raft().last_index()) return;
-  std::optional<std::vector<state::Member>> members = context_.formation.Founders();
+  std::optional<std::vector<state::Member>> members = formation_.Founders();
   if (!members) return;
   state::Bootstrap founding{.cluster_id = context_.options.cluster_id_draw,
-                            .feature_level = context_.formation.CommonFeatureLevel(),
+                            .feature_level = formation_.CommonFeatureLevel(),
                             .settings = context_.options.bootstrap_settings,
                             .members = *std::move(members)};
   if (context_.options.restored_from) {
@@ -226,7 +226,7 @@ LocalTime Proposer::NextServingWakeup() const {
   // A commit, the end of a write and the end of a leadership transfer cause an iteration anyway.
   const LocalTime allowed = NextAllowedEntry();
   if (allowed != kNeverLocal) {
-    const LocalTime due = std::min(sources_.keep_alives.due_at(), NextTimeEntry());
+    const LocalTime due = std::min(sources_.keep_alives.NextWakeup(), NextTimeEntry());
     const LocalTime commands_due = CommandsDueAt();
     const bool waits_for_pace = std::min(due, commands_due) <= allowed;
     if (allowed > context_.now && waits_for_pace) return std::min(next, allowed);

@@ -24,6 +24,7 @@
 #include "server/node/clients/requests/keep_alive_collector.h"
 #include "server/node/clients/requests/pending_requests.h"
 #include "server/node/context.h"
+#include "server/node/peers/formation.h"
 #include "server/node/replication/cluster_clock.h"
 #include "server/node/replication/feature_levels.h"
 #include "server/node/replication/log_writer.h"
@@ -35,7 +36,7 @@ namespace lockd::node {
 
 class Proposer {
  public:
-  // The parts in which commands wait to be proposed.
+  // The units in which commands wait to be proposed.
   struct Sources {
     GroupCommit& commands;
     KeepAliveCollector& keep_alives;
@@ -45,8 +46,10 @@ class Proposer {
   };
 
   // All references must outlive this object.
-  Proposer(NodeContext& context, const LogWriter& log_writer, const Sources& sources)
+  Proposer(NodeContext& context, const Formation& formation, const LogWriter& log_writer,
+           const Sources& sources)
       : context_(context),
+        formation_(formation),
         log_writer_(log_writer),
         sources_(sources),
         clock_(context.options.suppress_ms, context.options.turn_advance_ms_max) {}
@@ -101,6 +104,7 @@ class Proposer {
   [[nodiscard]] LocalTime NextServingWakeup() const;
 
   NodeContext& context_;
+  const Formation& formation_;
   const LogWriter& log_writer_;
   const Sources sources_;
   ClusterClock clock_;

@@ -1,188 +1,145 @@
-// Node::Impl: owns the parts of a node, passes each input to the part that handles it, and calls
-// the parts in the right order in each loop iteration. It also handles the events that concern many
-// parts at once: applying an entry, gaining or losing leadership, and stopping.
+// Replication: the part of a node that drives Raft. It recovers the replica at the start, proposes,
+// writes and applies entries, and gains and loses the leadership. It calls the other four parts,
+// and none of them calls it.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_REPLICATION_REPLICATION_H_
 #define LOCKD_SERVER_NODE_REPLICATION_REPLICATION_H_
 
+#include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
+#include <tuple>
 
 #include "consensus/raft/raft.h"
 #include "consensus/raft/types.h"
 #include "consensus/storage/log_job.h"
 #include "consensus/storage/snapshot/snapshot_job.h"
-#include "protocol/base/ids.h"
 #include "protocol/base/time.h"
-#include "protocol/frame.h"
-#include "server/node/clients/access/connection_quota.h"
-#include "server/node/clients/access/gate.h"
-#include "server/node/clients/access/policy_changes.h"
-#include "server/node/clients/access/quota_gate.h"
-#include "server/node/clients/access/tenants.h"
-#include "server/node/clients/access/usage_requests.h"
-#include "server/node/clients/client_links.h"
-#include "server/node/clients/history/change_history.h"
-#include "server/node/clients/history/hold_monitor.h"
-#include "server/node/clients/history/last_ends.h"
-#include "server/node/clients/history/lock_tally.h"
-#include "server/node/clients/history/watch_requests.h"
-#include "server/node/clients/history/watches.h"
-#include "server/node/clients/intake.h"
-#include "server/node/clients/relays.h"
-#include "server/node/clients/requests/answers.h"
-#include "server/node/clients/requests/command_requests.h"
-#include "server/node/clients/requests/freshness.h"
-#include "server/node/clients/requests/group_commit.h"
-#include "server/node/clients/requests/keep_alive_collector.h"
-#include "server/node/clients/requests/reads.h"
+#include "server/node/clients/clients.h"
 #include "server/node/context.h"
-#include "server/node/diagnostics.h"
-#include "server/node/health/digest_monitor.h"
 #include "server/node/health/health.h"
-#include "server/node/health/leader_watch.h"
 #include "server/node/housekeeping.h"
-#include "server/node/node.h"
-#include "server/node/peers/peer_links.h"
+#include "server/node/peers/formation.h"
 #include "server/node/peers/peers.h"
-#include "server/node/replication/apply_queue.h"
 #include "server/node/replication/feature_levels.h"
 #include "server/node/replication/hand_over.h"
 #include "server/node/replication/leader_choice.h"
 #include "server/node/replication/log_writer.h"
 #include "server/node/replication/member_changes.h"
-#include "server/node/replication/own_job_ids.h"
 #include "server/node/replication/proposer.h"
 #include "server/node/replication/setting_changes.h"
 #include "server/node/replication/startup.h"
 #include "server/node/replication/timing.h"
-#include "server/node/request_router.h"
-#include "server/node/snapshots/snapshot_backup.h"
 #include "server/node/snapshots/snapshots.h"
-#include "server/node/status.h"
-#include "server/node/types.h"
 
 namespace lockd::node {
 
-class Node::Impl {
+class Replication {
  public:
-  Impl(NodeOptions options, raft::RecoveredLog recovered, LocalTime now,
-       RecoveredSnapshots snapshots);
+  // All arguments must outlive this object.
+  Replication(NodeContext& context, Housekeeping& housekeeping, Peers& peers, Health& health,
+              Clients& clients, Snapshots& snapshots)
+      : context_(context),
+        housekeeping_(housekeeping),
+        peers_(peers),
+        health_(health),
+        clients_(clients),
+        snapshots_(snapshots) {}
 
-  // node.h documents these functions.
-  void OnClientFrame(ConnectionId connection, const FrameView& frame);
-  void OnClientPartial(ConnectionId connection);
-  void OnClientClosed(ConnectionId connection);
-  void OnPeerFrame(PeerLinkId link, const FrameView& frame);
-  void OnPeerClosed(PeerLinkId link);
-  void OnPeerRefused(NodeId peer);
-  void OnWriteDone(const storage::LogWriteDone& done);
-  void OnReadDone(storage::LogReadDone done);
-  void OnSnapshotJobDone(const storage::SnapshotJobDone& done);
-  void TakeSnapshot() { snapshots_.RequestSnapshot(); }
-  void OnTime(LocalTime now, WallTime wall_now);
-  void OnStop();
-  void TakeActions(NodeActions* actions);
-  [[nodiscard]] Diagnostics insight(const Credentials& asker) const;
-  [[nodiscard]] HealthMonitor& health() { return health_; }
+  // Call once, before anything else. Sets `context.raft`, and begins the recovery.
+  void Start(raft::RecoveredLog log, const std::optional<raft::SnapshotId>& snapshot);
+
+  // Returns the age of the oldest log write in flight, or zero.
+  [[nodiscard]] int64_t write_age_ns() const { return log_writer_.in_flight_ns(); }
+  // Returns why this leader cannot bootstrap the cluster yet, or "".
+  [[nodiscard]] const std::string& obstacle() const { return proposer_.bootstrap_obstacle(); }
   [[nodiscard]] int64_t suppressed_ms() const { return proposer_.suppressed_ms(); }
-
-  // Node passes some inputs directly to these parts.
-  NodeContext context;
-  ClientLinks connections{context};
-  Intake intake{context.budget};
-  PeerLinks peer_links{context.options, context.formation, context.outbox};
-  Relays relays{context, connections, peer_links};
-
- private:
-  [[nodiscard]] raft::Raft& raft() { return *context.raft; }
-  [[nodiscard]] const raft::Raft& raft() const { return *context.raft; }
-  [[nodiscard]] bool participates() const {
-    return startup_.is_done() && context.formation.participates();
+  [[nodiscard]] const FeatureLevels& feature_levels() const { return feature_levels_; }
+  [[nodiscard]] auto handlers() {
+    return std::tie(hand_over_, member_changes_, feature_levels_, setting_changes_);
   }
 
-  // -- Joining and leaving the cluster --
+  // -- Inputs --
+  // Call after a peer's hello. `participated` is Formation::participates() before that hello.
+  void OnHello(bool participated);
+  void OnMessage(raft::Message&& message);
+  // Call when a link has closed or a dial was refused.
+  void SuspectLeaderIfGone();
+  void OnWriteDone(const storage::LogWriteDone& done);
+  void OnReadDone(storage::LogReadDone done);
+  // Takes a chunk of the snapshot to start from. Requires `context.is_loading`.
+  void OnSnapshotRead(const storage::SnapshotJobDone& done);
+  // A snapshot from the leader has replaced the state.
+  void OnStateReplaced();
+  void OnStop();
+
+  // -- The loop iteration --
+  // Advances the cluster time and Raft's ticks.
+  void BeginTurn();
+  // Measures delays, and acts on the choice of the leader and on the members' feature levels.
+  void Housekeep();
+  // Applies, proposes and carries out Raft's output until Raft has nothing more to do.
+  void Pump();
+  // Finishes a leadership transfer, and what has waited for it.
+  void EndTurn();
+  [[nodiscard]] LocalTime NextWakeup(Timers timers) const;
+
+ private:
+  [[nodiscard]] raft::Raft& raft() const { return *context_.raft; }
+
   void OnStartupDone();
   void ReportPeerTerms();
   void BeginParticipating();
-  void SuspectLeaderIfGone();
   void FinishStop();
 
-  // -- One loop iteration --
-  void DoChoresBeforePump();
   void MeasureDelays();
-  void Pump();
   void CarryOut(raft::Ready ready);
+  [[nodiscard]] bool HasMoreToApplyThan(size_t bytes_max) const;
   void ApplyCommitted();
   void Apply(const raft::Entry& entry);
-  void RecordChanges(raft::Index index, std::string changes);
-  void OnStateReplaced();
-  void DoChoresAfterPump();
-  void PublishProgress();
-  void LogWaitingReason();
-  void CheckSoleVoter();
-  [[nodiscard]] LocalTime NextWakeup() const;
-  [[nodiscard]] LocalTime NextChore() const;
 
-  // -- Leadership --
   void CheckStillLeads();
   void CheckLeadership();
   void BeginLeading();
   void StopLeading();
   void FailClientRequests();
 
-  const Timing timing_{context.options};
-  Housekeeping chores_;
-  OwnJobIds job_ids_;
-  Membership membership_{context};
-  Startup startup_{context, timing_, membership_, job_ids_};
-  LogWriter log_writer_{context, peer_links, job_ids_};
-  ApplyQueue apply_queue_;
-  DigestMonitor digests_{context, peer_links};
-  LeaderWatch leader_watch_{context};
-  HealthMonitor health_{context, leader_watch_, peer_links, digests_};
-  Freshness freshness_;
-  KeepAliveCollector keep_alives_;
-  GroupCommit group_commit_{context.options};
-  Gate gate_{context, connections};
-  Tenants tenants_{context, connections.journal()};
-  ConnectionQuota connection_quota_{context, connections, tenants_};
-  ChangeHistory history_;
-  LockTally tally_;
-  std::optional<HoldMonitor> hold_monitor_;
-  LastEnds last_ends_{history_};
-  Watches watches_{history_};
-  Reads reads_{context, connections, gate_, last_ends_};
-  LeaderChoice leader_choice_{context, peer_links, health_.addresses()};
-  HandOver hand_over_{context, connections, peer_links.delays(), timing_, leader_choice_};
-  MemberChanges member_changes_{context, connections, peer_links, hand_over_};
-  FeatureLevels feature_levels_{context, connections};
-  SettingChanges setting_changes_{context, connections};
-  Proposer proposer_{
-      context,
-      log_writer_,
-      {group_commit_, keep_alives_, member_changes_, feature_levels_, setting_changes_}};
-  Snapshots snapshots_{context, connections, peer_links, gate_};
-  Answers answers_{context, connections, tenants_};
-  CommandRequests commands_{context, connections, answers_, group_commit_, keep_alives_};
-  QuotaGate quota_gate_{context, connections, tenants_, connection_quota_, commands_};
-  UsageRequests usage_{context, connections, gate_, tenants_, connection_quota_};
-  PolicyChanges policy_changes_{context, connections, peer_links, commands_, group_commit_};
-  StatusRequests status_{context, connections, feature_levels_, tally_, health_};
-  WatchRequests watch_requests_{context, connections, gate_, watches_};
-  RequestRouter<CommandRequests, Reads, HandOver, MemberChanges, FeatureLevels, SettingChanges,
-                SnapshotBackup, StatusRequests, WatchRequests, PolicyChanges, UsageRequests>
-      router_{context,         connections,     quota_gate_,      gate_,
-              keep_alives_,    commands_,       reads_,           hand_over_,
-              member_changes_, feature_levels_, setting_changes_, snapshots_.backup(),
-              status_,         watch_requests_, policy_changes_,  usage_};
+  NodeContext& context_;
+  Housekeeping& housekeeping_;
+  Peers& peers_;
+  Health& health_;
+  Clients& clients_;
+  Snapshots& snapshots_;
+  const Formation& formation_ = peers_.formation();
+  PeerLinks& peer_links_ = peers_.links();
+  ClientLinks& connections_ = clients_.links();
 
-  LocalTime now_;
-  LocalTime ticked_until_;      // Raft has received the ticks up to this time
-  bool is_write_done_ = false;  // a write has completed since the last iteration
-  bool is_cut_short_ = false;   // the last iteration ended although Raft may have had more work
+  const Timing timing_{context_.options};
+  LogWriter log_writer_{context_,           formation_, health_.disk_space(), health_.slow_disk(),
+                        snapshots_.files(), peer_links_};
+  Startup startup_{context_, timing_, peers_, snapshots_.files(), log_writer_};
+  LeaderChoice leader_choice_{
+      context_,    formation_,         health_.disk_space(), health_.slow_disk(),
+      peer_links_, health_.addresses()};
+  HandOver hand_over_{context_, connections_, peer_links_.delays(), timing_, leader_choice_};
+  MemberChanges member_changes_{context_, peers_, connections_, hand_over_};
+  FeatureLevels feature_levels_{context_, formation_, connections_};
+  SettingChanges setting_changes_{context_, connections_};
+  Proposer proposer_{context_,
+                     formation_,
+                     log_writer_,
+                     {clients_.group_commit(), clients_.keep_alives(), member_changes_,
+                      feature_levels_, setting_changes_}};
+
+  std::deque<raft::Entry> committed_;  // and not applied yet
+  // What this iteration has applied. Its limit lets a node read its sockets while it catches up.
+  size_t applied_bytes_ = 0;
+  LocalTime ticked_until_ = context_.now;  // Raft has received the ticks up to this time
+  bool is_write_done_ = false;             // a write has completed since the last iteration
+  bool is_cut_short_ = false;  // the last iteration ended although Raft may have had more work
 
   // A leader starts serving when it has applied this entry.
   std::optional<raft::Index> serve_from_;
@@ -191,8 +148,6 @@ class Node::Impl {
   raft::Index audited_through_;
   bool must_fail_requests_ = false;  // leadership is lost, and clients have not been notified yet
   bool is_stop_requested_ = false;
-  std::string logged_waiting_reason_;
-  std::string logged_sole_voter_refusal_;
 };
 
 }  // namespace lockd::node

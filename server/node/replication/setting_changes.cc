@@ -13,21 +13,13 @@ namespace lockd::node {
 namespace {
 
 // Returns, for example, "sessions_max=5 locks_max=7".
-std::string ToText(const WireSettings& settings) {
+std::string ToText(const google::protobuf::RepeatedPtrField<pb::Setting>& settings) {
   return absl::StrJoin(settings, " ", [](std::string* out, const pb::Setting& setting) {
     absl::StrAppend(out, setting.name(), "=", setting.value());
   });
 }
 
 }  // namespace
-
-void FillSettings(const state::Settings& settings, WireSettings* wire) {
-  for (const state::NamedSetting& setting : state::ListSettings(settings)) {
-    pb::Setting* const added = wire->Add();
-    added->set_name(setting.name);
-    added->set_value(setting.value);
-  }
-}
 
 void SettingChanges::On(const RequestRef& request, const pb::ChangeSettingsRequest& wire) {
   if (!context_.is_serving) {

@@ -22,9 +22,6 @@
 
 namespace lockd::node {
 
-using WireSettings = google::protobuf::RepeatedPtrField<pb::Setting>;
-void FillSettings(const state::Settings& settings, WireSettings* wire);
-
 class SettingChanges {
  public:
   // The maximum number of queued requests.

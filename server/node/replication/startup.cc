@@ -16,6 +16,41 @@
 
 namespace lockd::node {
 
+void FoundingSearch::Start(const raft::RecoveredLog& recovered) {
+  next_ = recovered.base_index + 1;
+  last_ = recovered.last_index;
+  is_done_ = next_ > last_;
+  if (!is_done_ && recovered.tail.front().index == next_) Look(recovered.tail);
+}
+
+void FoundingSearch::Look(const std::vector<raft::Entry>& entries) {
+  for (const raft::Entry& entry : entries) {
+    if (is_done_) return;
+    LOCKD_CHECK(entry.index == next_, "entry ", entry.index, " instead of ", next_);
+    ++next_;
+    is_done_ = next_ > last_;
+    if (entry.kind != raft::EntryKind::kCommand) continue;
+    // Nothing is logged before the Bootstrap or Refound: the first command is it, or there is none.
+    is_done_ = true;
+    absl::StatusOr<state::Batch> batch = state::DecodeBatch(entry.payload);
+    if (!batch.ok() || batch->commands.empty()) return;  // apply will end the process with a reason
+    if (auto* bootstrap = std::get_if<state::Bootstrap>(&batch->commands.front())) {
+      found_ = std::move(*bootstrap);
+    } else if (auto* refound = std::get_if<state::Refound>(&batch->commands.front())) {
+      found_ = std::move(refound->bootstrap);
+    }
+  }
+}
+
+storage::LogRead FoundingSearch::NextRead(uint64_t id) const {
+  constexpr uint64_t kEntriesMax = 64;
+  constexpr size_t kBytesMax = 1024 * 1024;
+  return {.id = id,
+          .first = next_,
+          .last = std::min(last_, next_ + (kEntriesMax - 1)),
+          .bytes_max = kBytesMax};
+}
+
 void Startup::Begin(raft::RecoveredLog log, const std::optional<raft::SnapshotId>& snapshot) {
   log_ = std::move(log);
   if (!snapshot) {
@@ -28,7 +63,7 @@ void Startup::Begin(raft::RecoveredLog log, const std::optional<raft::SnapshotId
               snapshot->base.index, " to load, and ", log_->applied_index, " entries applied");
   MakePlaceholderRaft();
   context_.is_loading = true;
-  load_.emplace(context_.snapshots, *snapshot, context_.hash_key(),
+  load_.emplace(files_, *snapshot, context_.hash_key(),
                 /*is_backup=*/context_.options.is_restored);
 }
 
@@ -53,7 +88,7 @@ void Startup::MakePlaceholderRaft() {
 
 void Startup::MakeRaft(raft::RecoveredLog log) {
   raft::Options options = timing_.RaftOptions(context_.options);
-  options.configuration = ConfigurationOf(context_.formation.members());
+  options.configuration = ConfigurationOf(peers_.formation().members());
   context_.raft = std::make_unique<raft::Raft>(options, std::move(log));
 }
 
@@ -80,10 +115,10 @@ void Startup::UseLoadedSnapshot() {
   if (context_.database->cluster_id().is_zero()) {
     // The snapshot is a restored backup, which must not be sent to other nodes. If the new cluster
     // has been bootstrapped since, its members are in the log.
-    context_.snapshots.Forget(snapshot);
+    files_.Forget(snapshot);
     founding_search_.Start(*log_);
     ContinueSearch();
-  } else if (membership_.AdoptFromState()) {
+  } else if (peers_.AdoptFromState()) {
     Finish();
   }
 }
@@ -95,10 +130,10 @@ void Startup::OnReadDone(const storage::LogReadDone& done) {
 
 void Startup::ContinueSearch() {
   if (!founding_search_.is_done()) {
-    context_.outbox.StartDisk(founding_search_.NextRead(job_ids_.Next()));
+    context_.outbox.StartDisk(founding_search_.NextRead(log_writer_.NextOwnJobId()));
     return;
   }
-  if (founding_search_.found()) context_.formation.SetMembersOfLog(*founding_search_.found());
+  if (founding_search_.found()) peers_.formation().SetMembersOfLog(*founding_search_.found());
   Finish();
 }
 
@@ -114,7 +149,7 @@ void Startup::SuggestUncommittedAddresses() {
     if (!batch.ok()) return;  // Applying this entry will end the process and report the cause.
     for (const state::Command& command : batch->commands) {
       if (const auto* update = std::get_if<state::RegisterMember>(&command)) {
-        context_.formation.addresses().Suggest(update->member.node_id, update->member.peer_address);
+        peers_.formation().addresses().Suggest(update->member.node_id, update->member.peer_address);
       }
     }
   }
@@ -124,7 +159,7 @@ void Startup::Finish() {
   SuggestUncommittedAddresses();
   MakeRaft(*std::move(log_));
   log_.reset();
-  membership_.FollowLog();
+  peers_.FollowLog();
 }
 
 }  // namespace lockd::node

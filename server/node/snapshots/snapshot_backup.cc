@@ -15,7 +15,7 @@ bool SnapshotBackup::HasState(const RequestRef& request) {
     connections_.ReplyNotServing(request);
     return false;
   }
-  if (!context_.formation.participates() || context_.database->cluster_id().is_zero()) {
+  if (!formation_.participates() || context_.database->cluster_id().is_zero()) {
     connections_.ReplyError(request, pb::ERROR_CODE_UNAVAILABLE,
                             "this node has no state yet: it is not part of a cluster",
                             context_.options.retry_after_ms);
@@ -78,9 +78,9 @@ bool SnapshotBackup::IsOver(const Take& take, LocalTime now) {
 
 std::optional<TakenSnapshot> SnapshotBackup::Find(raft::Index index) const {
   const std::optional<TakenSnapshot>& taken = taker_.last_taken();
-  if (taken && taken->id.base.index >= index && context_.snapshots.IsKept(taken->id)) return taken;
+  if (taken && taken->id.base.index >= index && files_.IsKept(taken->id)) return taken;
   // Of this very entry: taken before a restart, or received.
-  const std::vector<raft::SnapshotId>& kept = context_.snapshots.kept();
+  const std::vector<raft::SnapshotId>& kept = files_.kept();
   if (kept.empty() || kept.back().base != context_.applied) return std::nullopt;
   return Describe(kept.back(), *context_.database);
 }
@@ -99,7 +99,7 @@ void SnapshotBackup::Answer(const Take& take, const TakenSnapshot& snapshot) {
   description.set_sessions(snapshot.sessions);
   description.set_digest(state::ToText(snapshot.digest));
   reply.set_node_id(context_.options.node_id.value());
-  reply.set_cluster_id(context_.formation.cluster_id().value());
+  reply.set_cluster_id(formation_.cluster_id().value());
   reply.set_cluster_name(context_.options.cluster_name);
   connections_.Reply(take.request, reply);
 }
@@ -113,7 +113,7 @@ void SnapshotBackup::On(const RequestRef& request, const pb::ReadSnapshotRequest
     Answer(request, pb::READ_SNAPSHOT_RESULT_READ);
     return;
   }
-  const std::vector<raft::SnapshotId>& kept = context_.snapshots.kept();
+  const std::vector<raft::SnapshotId>& kept = files_.kept();
   const auto snapshot = std::find_if(kept.begin(), kept.end(), [&](const raft::SnapshotId& id) {
     return id.base.index.value() == wire.index() && id.base.term.value() == wire.term() &&
            id.checksum == wire.checksum();
@@ -167,7 +167,7 @@ void SnapshotBackup::RunReads(LocalTime now) {
     const auto bytes =
         static_cast<size_t>(std::min<uint64_t>(read.snapshot.bytes - read.offset, bytes_max));
     pace_.Spent(bytes, now);
-    read.job = context_.snapshots.Start(storage::SnapshotRead{
+    read.job = files_.Start(storage::SnapshotRead{
         .id = 0, .snapshot = read.snapshot, .offset = read.offset, .bytes_max = bytes});
     ++under_way;
   }
@@ -190,7 +190,7 @@ bool SnapshotBackup::OnJobDone(const storage::SnapshotJobDone& done) {
     Answer(read.request, pb::READ_SNAPSHOT_RESULT_READ, done.bytes);
     return true;
   }
-  context_.snapshots.OnUnreadable(read.snapshot, done.status);
+  files_.OnUnreadable(read.snapshot, done.status);
   Answer(read.request, absl::IsNotFound(done.status) ? pb::READ_SNAPSHOT_RESULT_NO_SUCH
                                                      : pb::READ_SNAPSHOT_RESULT_UNREADABLE);
   return true;
@@ -214,7 +214,8 @@ void SnapshotBackup::OnTime(LocalTime now) {
 
 LocalTime SnapshotBackup::NextWakeup() const {
   const size_t under_way = ReadsUnderWay();
-  LocalTime next = under_way < reads_.size() && under_way < kJobsMax ? pace_.due_at() : kNeverLocal;
+  LocalTime next =
+      under_way < reads_.size() && under_way < kJobsMax ? pace_.NextWakeup() : kNeverLocal;
   for (const Take& take : takes_) {
     if (IsAhead(take)) next = std::min(next, take.give_up_at);
   }

@@ -35,7 +35,8 @@
 #include "server/node/clients/client_links.h"
 #include "server/node/clients/requests/pending_requests.h"
 #include "server/node/context.h"
-#include "server/node/snapshots/snapshot_pace.h"
+#include "server/node/peers/formation.h"
+#include "server/node/snapshots/snapshot_files.h"
 #include "server/node/snapshots/snapshot_taker.h"
 
 namespace lockd::node {
@@ -54,8 +55,11 @@ class SnapshotBackup {
   static constexpr size_t kJobsMax = 4;
 
   // All must outlive this.
-  SnapshotBackup(NodeContext& context, ClientLinks& connections, Gate& gate, SnapshotTaker& taker)
+  SnapshotBackup(NodeContext& context, SnapshotFiles& files, const Formation& formation,
+                 ClientLinks& connections, Gate& gate, SnapshotTaker& taker)
       : context_(context),
+        files_(files),
+        formation_(formation),
         connections_(connections),
         gate_(gate),
         taker_(taker),
@@ -103,6 +107,8 @@ class SnapshotBackup {
   void Answer(const RequestRef& request, pb::ReadSnapshotResult result, std::string content = {});
 
   NodeContext& context_;
+  SnapshotFiles& files_;
+  const Formation& formation_;
   ClientLinks& connections_;
   Gate& gate_;
   SnapshotTaker& taker_;

@@ -1,4 +1,4 @@
-// SnapshotFiles: what the parts of a node that deal with snapshots share: which ones are kept on
+// SnapshotFiles: what the units that deal with snapshots share: which ones are kept on
 // disk, the numbers of jobs and drafts, and what status shows.
 //
 // Two that verified are kept, and the log begins after the older one's base: so a damaged newest
@@ -9,6 +9,8 @@
 #ifndef LOCKD_SERVER_NODE_SNAPSHOTS_SNAPSHOT_FILES_H_
 #define LOCKD_SERVER_NODE_SNAPSHOTS_SNAPSHOT_FILES_H_
 
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -18,9 +20,38 @@
 #include "consensus/raft/raft.h"
 #include "consensus/raft/types.h"
 #include "consensus/storage/snapshot/snapshot_job.h"
+#include "protocol/base/check.h"
+#include "protocol/base/time.h"
 #include "server/node/outbox.h"
 
 namespace lockd::node {
+
+// SnapshotPace: spreads the bytes of snapshots over time, so that commits get their share of disk
+// and network.
+class SnapshotPace {
+ public:
+  explicit SnapshotPace(uint64_t bytes_per_s) : bytes_per_s_(bytes_per_s) {
+    LOCKD_CHECK(bytes_per_s > 0);
+  }
+
+  // When the next bytes may go.
+  [[nodiscard]] LocalTime NextWakeup() const { return due_at_; }
+  [[nodiscard]] bool IsDue(LocalTime now) const { return now >= due_at_; }
+
+  void Spent(size_t bytes, LocalTime now) {
+    const auto cost_ns =
+        static_cast<int64_t>(static_cast<uint64_t>(bytes) * 1'000'000'000 / bytes_per_s_);
+    due_at_ = std::max(due_at_, now - kCatchUpNs) + cost_ns;
+  }
+
+ private:
+  // A turn that came late by no more than this does not slow things down; a longer pause is not
+  // made up for by a burst.
+  static constexpr int64_t kCatchUpNs = 10 * kNanosPerMilli;
+
+  uint64_t bytes_per_s_;
+  LocalTime due_at_;
+};
 
 class SnapshotFiles {
  public:
@@ -62,7 +93,6 @@ class SnapshotFiles {
   // -- for status --
   uint64_t taken = 0;
   uint64_t received = 0;  // and installed
-  std::string failure;    // why the last attempt to take one failed; empty if it succeeded
 
  private:
   Outbox& outbox_;

@@ -39,14 +39,13 @@ bool SnapshotReceiver::Accepts(const raft::SnapshotChunk& chunk) const {
 }
 
 void SnapshotReceiver::Write(raft::SnapshotChunk chunk) {
-  if (!draft_) draft_ = context_.snapshots.NewDraft();
+  if (!draft_) draft_ = files_.NewDraft();
   const uint64_t end = chunk.offset + chunk.bytes.size();
-  const uint64_t job =
-      context_.snapshots.Start(storage::SnapshotWrite{.id = 0,
-                                                      .draft = *draft_,
-                                                      .base = snapshot_.base,
-                                                      .offset = chunk.offset,
-                                                      .bytes = std::move(chunk.bytes)});
+  const uint64_t job = files_.Start(storage::SnapshotWrite{.id = 0,
+                                                           .draft = *draft_,
+                                                           .base = snapshot_.base,
+                                                           .offset = chunk.offset,
+                                                           .bytes = std::move(chunk.bytes)});
   writes_.push_back({job, end});
 }
 
@@ -73,8 +72,8 @@ void SnapshotReceiver::OnWritten(const absl::Status& status) {
   Reply(from_);
   if (next_offset_ < snapshot_.bytes) return;
   stage_ = Stage::kFinishing;
-  finish_job_ = context_.snapshots.Start(
-      storage::SnapshotFinish{.id = 0, .draft = *draft_, .snapshot = snapshot_});
+  finish_job_ =
+      files_.Start(storage::SnapshotFinish{.id = 0, .draft = *draft_, .snapshot = snapshot_});
 }
 
 void SnapshotReceiver::OnFinished(const storage::SnapshotJobDone& done) {
@@ -84,7 +83,7 @@ void SnapshotReceiver::OnFinished(const storage::SnapshotJobDone& done) {
     return;
   }
   draft_.reset();
-  context_.snapshots.OnFinished(done.kept, *context_.raft);
+  files_.OnFinished(done.kept, *context_.raft);
   const auto file = std::find_if(done.kept.begin(), done.kept.end(),
                                  [&](const auto& kept) { return kept.base == snapshot_.base; });
   if (file == done.kept.end()) {
@@ -92,12 +91,12 @@ void SnapshotReceiver::OnFinished(const storage::SnapshotJobDone& done) {
     return;
   }
   stage_ = Stage::kLoading;
-  load_.emplace(context_.snapshots, *file, context_.hash_key());
+  load_.emplace(files_, *file, context_.hash_key());
 }
 
 void SnapshotReceiver::OnRead(const storage::SnapshotJobDone& done) {
   if (absl::Status status = load_->OnJobDone(done); !status.ok()) {
-    context_.snapshots.Forget(load_->snapshot());  // it is of no use to others either
+    files_.Forget(load_->snapshot());  // it is of no use to others either
     Fail(status);
   } else if (load_->is_done()) {
     stage_ = Stage::kLoaded;
@@ -117,7 +116,7 @@ std::unique_ptr<state::LockDatabase> SnapshotReceiver::TakeLoaded() {
   std::unique_ptr<state::LockDatabase> database = load_->Take();
   load_.reset();
   stage_ = Stage::kIdle;
-  ++context_.snapshots.received;
+  ++files_.received;
   LOCKD_REACH(kSnapshotInstalled);
   ReplyInstalled(context_.raft->leader_id(), snapshot_);
   return database;
@@ -131,7 +130,7 @@ void SnapshotReceiver::Fail(const absl::Status& status) {
 }
 
 void SnapshotReceiver::GiveUp() {
-  if (draft_) context_.snapshots.Start(storage::SnapshotAbandon{.id = 0, .draft = *draft_});
+  if (draft_) files_.Start(storage::SnapshotAbandon{.id = 0, .draft = *draft_});
   draft_.reset();
   if (load_) context_.outbox.Discard(load_->TakeUnfinished());
   load_.reset();

@@ -28,6 +28,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "server/node/context.h"
+#include "server/node/snapshots/snapshot_files.h"
 #include "server/node/snapshots/snapshot_load.h"
 #include "server/state/lock_database.h"
 
@@ -38,8 +39,8 @@ class SnapshotReceiver {
   // After one could not be received: a full disk is not emptied by trying.
   static constexpr int64_t kRestMs = 10'000;
 
-  // `context` must outlive this.
-  explicit SnapshotReceiver(NodeContext& context) : context_(context) {}
+  // All arguments must outlive this object.
+  SnapshotReceiver(NodeContext& context, SnapshotFiles& files) : context_(context), files_(files) {}
 
   void OnChunk(NodeId from, raft::SnapshotChunk chunk);
   // True: the job was one of these.
@@ -82,6 +83,7 @@ class SnapshotReceiver {
   [[nodiscard]] bool IsOvertaken(const raft::SnapshotId& snapshot) const;
 
   NodeContext& context_;
+  SnapshotFiles& files_;
   Stage stage_ = Stage::kIdle;
   // From kWriting on.
   raft::SnapshotId snapshot_;

@@ -35,7 +35,7 @@ bool SnapshotSender::OnJobDone(const storage::SnapshotJobDone& done) {
   if (place == transfers_.end()) return false;
   auto& [to, transfer] = *place;
   if (!done.status.ok() || done.bytes.empty()) {
-    context_.snapshots.OnUnreadable(transfer.snapshot, done.status);
+    files_.OnUnreadable(transfer.snapshot, done.status);
     transfers_.erase(place);
     return true;
   }
@@ -66,8 +66,7 @@ void SnapshotSender::FollowTargets() {
   for (const NodeId target : targets) {
     const auto place = transfers_.find(target);
     if (place != transfers_.end() && StaysWithItsSnapshot(target, place->second)) continue;
-    const std::optional<raft::SnapshotId> newest =
-        context_.snapshots.Newest(context_.raft->first_index());
+    const std::optional<raft::SnapshotId> newest = files_.Newest(context_.raft->first_index());
     if (!newest) {
       needs_snapshot_ = true;
       transfers_.erase(target);
@@ -82,36 +81,35 @@ void SnapshotSender::FollowTargets() {
 // back.
 bool SnapshotSender::StaysWithItsSnapshot(NodeId to, const Transfer& transfer) const {
   return (transfer.acknowledged > 0 || context_.raft->HasHeardOf(to)) &&
-         context_.snapshots.IsKept(transfer.snapshot) &&
+         files_.IsKept(transfer.snapshot) &&
          transfer.snapshot.base.index + 1 >= context_.raft->first_index();
 }
 
 void SnapshotSender::ProtectWhatIsNeeded() {
-  SnapshotFiles& files = context_.snapshots;
   const raft::Raft& raft = *context_.raft;
   // The match index is zero if the member was removed, or this node no longer leads.
   std::erase_if(catching_up_, [&](NodeId member) {
     const raft::Index match = raft.MatchIndexOf(member);
-    return match + 1 < raft.first_index() || match >= files.newest_index();
+    return match + 1 < raft.first_index() || match >= files_.newest_index();
   });
-  files.being_sent.clear();
-  files.needed_after.reset();
-  if (context_.disk_space.is_low()) {
+  files_.being_sent.clear();
+  files_.needed_after.reset();
+  if (disk_space_.is_low()) {
     // A node that refuses clients writes too little to reach its next snapshot, so it makes up for
     // a postponed compaction now.
-    const std::vector<raft::SnapshotId>& kept = files.kept();
+    const std::vector<raft::SnapshotId>& kept = files_.kept();
     if (kept.size() > 1 && kept[kept.size() - 2].base.index >= raft.first_index()) {
-      files.OnFinished(kept, *context_.raft);
+      files_.OnFinished(kept, *context_.raft);
     }
     return;
   }
   if (!MayLogGrow()) return;
-  const auto need = [&files](raft::Index after) {
-    files.needed_after = std::min(after, files.needed_after.value_or(after));
+  const auto need = [this](raft::Index after) {
+    files_.needed_after = std::min(after, files_.needed_after.value_or(after));
   };
   for (const NodeId member : catching_up_) need(raft.MatchIndexOf(member));
   for (const auto& [to, transfer] : transfers_) {
-    files.being_sent.push_back(transfer.snapshot);
+    files_.being_sent.push_back(transfer.snapshot);
     need(transfer.snapshot.base.index);
   }
 }
@@ -119,9 +117,9 @@ void SnapshotSender::ProtectWhatIsNeeded() {
 // The next chance to compact comes with the next snapshot. The disk must have ample room until
 // then, because without its reserve the leader would refuse clients.
 bool SnapshotSender::MayLogGrow() const {
-  const uint64_t grown = context_.snapshots.uncompacted_disk_bytes;
+  const uint64_t grown = files_.uncompacted_disk_bytes;
   return grown < context_.options.catch_up_log_bytes_max &&
-         context_.disk_space.free_bytes().value_or(UINT64_MAX) >
+         disk_space_.free_bytes().value_or(UINT64_MAX) >
              context_.options.disk_reserve_bytes + 2 * grown;
 }
 
@@ -139,14 +137,14 @@ void SnapshotSender::GoOn(NodeId to, Transfer& transfer, LocalTime now) {
   const auto bytes = static_cast<size_t>(
       std::min<uint64_t>(transfer.snapshot.bytes - transfer.next_offset, bytes_max));
   pace_.Spent(bytes, now);
-  transfer.read = context_.snapshots.Start(storage::SnapshotRead{
+  transfer.read = files_.Start(storage::SnapshotRead{
       .id = 0, .snapshot = transfer.snapshot, .offset = transfer.next_offset, .bytes_max = bytes});
 }
 
 // A follower writes each piece before it answers, and reads all of them again before it installs.
 int64_t SnapshotSender::AnswerNs(NodeId from) const {
   const int64_t round_trip_ms = peer_links_.delays().RoundTripMs(from).value_or(0);
-  return (context_.election_ms_max() + 2 * round_trip_ms) * kNanosPerMilli;
+  return (peer_links_.delays().election_ms_max() + 2 * round_trip_ms) * kNanosPerMilli;
 }
 
 LocalTime SnapshotSender::NextWakeup() const {
@@ -154,7 +152,7 @@ LocalTime SnapshotSender::NextWakeup() const {
   for (const auto& [to, transfer] : transfers_) {
     if (transfer.read != 0) continue;
     if (transfer.awaits_reply()) next = std::min(next, transfer.ask_at);
-    if (transfer.can_send()) next = std::min(next, pace_.due_at());
+    if (transfer.can_send()) next = std::min(next, pace_.NextWakeup());
   }
   return next;
 }

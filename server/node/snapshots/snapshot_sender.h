@@ -34,8 +34,9 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "server/node/context.h"
+#include "server/node/health/disk_space.h"
 #include "server/node/peers/peer_links.h"
-#include "server/node/snapshots/snapshot_pace.h"
+#include "server/node/snapshots/snapshot_files.h"
 #include "server/node/snapshots/snapshot_window.h"
 
 namespace lockd::node {
@@ -44,9 +45,14 @@ class SnapshotSender {
  public:
   static constexpr size_t kPieceBytes = storage::kSnapshotReadBytesMax;
 
-  // Both arguments must outlive this.
-  SnapshotSender(NodeContext& context, PeerLinks& peer_links)
-      : context_(context), peer_links_(peer_links), pace_(context.options.snapshot_bytes_per_s) {}
+  // All arguments must outlive this object.
+  SnapshotSender(NodeContext& context, SnapshotFiles& files, const DiskSpace& disk_space,
+                 PeerLinks& peer_links)
+      : context_(context),
+        files_(files),
+        disk_space_(disk_space),
+        peer_links_(peer_links),
+        pace_(context.options.snapshot_bytes_per_s) {}
 
   void OnReply(NodeId from, const raft::SnapshotChunkReply& reply);
   // True: the job was one of these.
@@ -85,6 +91,8 @@ class SnapshotSender {
   [[nodiscard]] int64_t AnswerNs(NodeId from) const;
 
   NodeContext& context_;
+  SnapshotFiles& files_;
+  const DiskSpace& disk_space_;
   PeerLinks& peer_links_;
   SnapshotPace pace_;
   std::map<NodeId, Transfer> transfers_;

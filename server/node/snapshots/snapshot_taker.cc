@@ -32,23 +32,23 @@ TakenSnapshot Describe(const raft::SnapshotId& id, const state::LockDatabase& da
 bool SnapshotTaker::IsDue(LocalTime now) {
   if (std::exchange(has_failed_, false)) rests_until_ = now + kRestMs * kNanosPerMilli;
   // Before the cluster is founded there is no state; and of one entry one snapshot is enough.
-  const bool has_news = !context_.database->cluster_id().is_zero() &&
-                        context_.applied.index > context_.snapshots.newest_index();
+  const bool has_news =
+      !context_.database->cluster_id().is_zero() && context_.applied.index > files_.newest_index();
   if (!has_news) {
     is_asked_ = false;
     return false;
   }
   if (is_asked_ && now >= rests_until_.value_or(now)) return true;
-  if (HasLogOutgrownLimit(context_.snapshots, context_.options.snapshot_disk_bytes)) return true;
+  if (HasLogOutgrownLimit(files_, context_.options.snapshot_disk_bytes)) return true;
   const uint64_t limit = context_.options.snapshot_log_bytes;
   return limit > 0 && log_bytes_ >= limit;
 }
 
 void SnapshotTaker::Begin() {
   is_asked_ = false;
-  log_bytes_ = context_.snapshots.log_disk_bytes = 0;
+  log_bytes_ = files_.log_disk_bytes = 0;
   draft_ = Draft{
-      .number = context_.snapshots.NewDraft(),
+      .number = files_.NewDraft(),
       .taken = Describe({.base = context_.applied, .bytes = 0, .checksum = 0}, *context_.database),
       .jobs = {},
       .is_whole = false};
@@ -75,19 +75,15 @@ void SnapshotTaker::MakePiece(LocalTime now) {
   snapshot.bytes += piece.size();
   snapshot.checksum = ExtendCrc32c(snapshot.checksum, piece);
   if (!piece.empty()) {
-    draft_->jobs.insert(
-        context_.snapshots.Start(storage::SnapshotWrite{.id = 0,
-                                                        .draft = draft_->number,
-                                                        .base = snapshot.base,
-                                                        .offset = offset,
-                                                        .bytes = std::move(piece)}));
+    draft_->jobs.insert(files_.Start(storage::SnapshotWrite{.id = 0,
+                                                            .draft = draft_->number,
+                                                            .base = snapshot.base,
+                                                            .offset = offset,
+                                                            .bytes = std::move(piece)}));
   }
   if (draft_->is_whole) {
-    draft_->jobs.insert(
-        context_.snapshots.Start(storage::SnapshotFinish{.id = 0,
-                                                         .draft = draft_->number,
-                                                         .snapshot = snapshot,
-                                                         .spared = context_.snapshots.being_sent}));
+    draft_->jobs.insert(files_.Start(storage::SnapshotFinish{
+        .id = 0, .draft = draft_->number, .snapshot = snapshot, .spared = files_.being_sent}));
   }
 }
 
@@ -112,12 +108,12 @@ void SnapshotTaker::OnFinished(const storage::SnapshotJobDone& done) {
   for (const raft::SnapshotId& kept : done.kept) {
     if (kept.base == snapshot.base) last_taken_->id = kept;
   }
-  ++context_.snapshots.taken;
-  context_.snapshots.failure.clear();
+  ++files_.taken;
+  health_.set_snapshot_failure("");
   LOCKD_REACH(kSnapshotTaken);
   context_.outbox.Note(absl::StrCat("snapshot of entry ", snapshot.base.index,
                                     " taken: ", snapshot.bytes, " bytes"));
-  context_.snapshots.OnFinished(done.kept, *context_.raft);
+  files_.OnFinished(done.kept, *context_.raft);
 }
 
 void SnapshotTaker::Fail(const absl::Status& status) {
@@ -125,7 +121,7 @@ void SnapshotTaker::Fail(const absl::Status& status) {
       "the snapshot of entry ", draft_->taken.id.base.index,
       " could not be made, the log keeps its entries: ", std::string(status.message())));
   last_failure_ = status;
-  context_.snapshots.failure = std::string(status.message());
+  health_.set_snapshot_failure(std::string(status.message()));
   has_failed_ = true;
   Cancel();
 }
@@ -133,13 +129,13 @@ void SnapshotTaker::Fail(const absl::Status& status) {
 void SnapshotTaker::Cancel() {
   if (!draft_) return;
   if (context_.database->is_in_snapshot()) context_.database->CancelSnapshot();
-  context_.snapshots.Start(storage::SnapshotAbandon{.id = 0, .draft = draft_->number});
+  files_.Start(storage::SnapshotAbandon{.id = 0, .draft = draft_->number});
   draft_.reset();
 }
 
 void SnapshotTaker::OnStateReplaced() {
   Cancel();
-  log_bytes_ = context_.snapshots.log_disk_bytes = 0;
+  log_bytes_ = files_.log_disk_bytes = 0;
 }
 
 int64_t SnapshotTaker::RestMs(LocalTime now) const {
@@ -149,7 +145,7 @@ int64_t SnapshotTaker::RestMs(LocalTime now) const {
 }
 
 LocalTime SnapshotTaker::NextWakeup() const {
-  return draft_ && HasRoom() ? pace_.due_at() : kNeverLocal;
+  return draft_ && HasRoom() ? pace_.NextWakeup() : kNeverLocal;
 }
 
 }  // namespace lockd::node

@@ -24,7 +24,8 @@
 #include "consensus/storage/snapshot/snapshot_job.h"
 #include "protocol/base/time.h"
 #include "server/node/context.h"
-#include "server/node/snapshots/snapshot_pace.h"
+#include "server/node/health/health.h"
+#include "server/node/snapshots/snapshot_files.h"
 #include "server/state/lock_database.h"
 #include "server/state/types.h"
 
@@ -48,9 +49,12 @@ class SnapshotTaker {
   // Nobody's asking makes it try again sooner than this after a failure.
   static constexpr int64_t kRestMs = 10'000;
 
-  // `context` must outlive this.
-  explicit SnapshotTaker(NodeContext& context)
-      : context_(context), pace_(context.options.snapshot_bytes_per_s) {}
+  // All arguments must outlive this object.
+  SnapshotTaker(NodeContext& context, SnapshotFiles& files, Health& health)
+      : context_(context),
+        files_(files),
+        health_(health),
+        pace_(context.options.snapshot_bytes_per_s) {}
 
   // An entry of this size was applied.
   void OnApplied(size_t bytes) { log_bytes_ += bytes; }
@@ -95,6 +99,8 @@ class SnapshotTaker {
   [[nodiscard]] bool HasRoom() const { return !draft_->is_whole && draft_->jobs.size() < kJobsMax; }
 
   NodeContext& context_;
+  SnapshotFiles& files_;
+  Health& health_;
   SnapshotPace pace_;
   size_t log_bytes_ = 0;  // applied since the last one began
   bool is_asked_ = false;

@@ -1,11 +1,34 @@
 #include "server/node/snapshots/snapshots.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "consensus/storage/wal_format.h"
 #include "server/node/peers/configurations.h"
 
 namespace lockd::node {
+
+Snapshots::Snapshots(NodeContext& context, Peers& peers, Health& health, ClientLinks& connections,
+                     Gate& gate, const raft::RecoveredLog& recovered,
+                     std::vector<raft::SnapshotId> kept)
+    : context_(context),
+      peers_(peers),
+      files_(context.outbox, std::move(kept)),
+      taker_(context, files_, health),
+      backup_(context, files_, peers.formation(), connections, gate, taker_),
+      sender_(context, files_, health.disk_space(), peers.links()) {
+  // Without this estimate, a node that restarts often would never reach snapshot_disk_bytes. It
+  // assumes that each entry since the snapshot had a small write of its own.
+  files_.log_disk_bytes =
+      (recovered.last_index - recovered.applied_index) * 2 * storage::kDiskBlockBytes;
+}
+
+LocalTime Snapshots::NextWakeup(Timers timers) const {
+  if (!peers_.participates()) return kNeverLocal;
+  if (timers == Timers::kHousekeeping) return sender_.NextWakeup();
+  return std::min(taker_.NextWakeup(), backup_.NextWakeup());
+}
 
 void Snapshots::OnJobDone(const storage::SnapshotJobDone& done) {
   if (taker_.OnJobDone(done) || receiver_.OnJobDone(done) || sender_.OnJobDone(done)) return;

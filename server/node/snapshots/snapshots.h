@@ -1,13 +1,14 @@
-// Snapshots: owns and coordinates the four activities that involve snapshots on a running node:
-// taking one, sending one to a follower, receiving one from the leader, and reading one out as a
+// Snapshots: the part of a node that owns the snapshot files. It coordinates four activities: taking
+// a snapshot, sending one to a follower, receiving one from the leader, and reading one out as a
 // backup. Loading the snapshot at start-up is the job of Startup.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_SNAPSHOTS_SNAPSHOTS_H_
 #define LOCKD_SERVER_NODE_SNAPSHOTS_SNAPSHOTS_H_
 
-#include <algorithm>
 #include <cstddef>
+#include <tuple>
+#include <vector>
 
 #include "consensus/raft/raft.h"
 #include "consensus/raft/types.h"
@@ -16,8 +17,10 @@
 #include "server/node/clients/access/gate.h"
 #include "server/node/clients/client_links.h"
 #include "server/node/context.h"
-#include "server/node/peers/peer_links.h"
+#include "server/node/health/health.h"
+#include "server/node/peers/peers.h"
 #include "server/node/snapshots/snapshot_backup.h"
+#include "server/node/snapshots/snapshot_files.h"
 #include "server/node/snapshots/snapshot_receiver.h"
 #include "server/node/snapshots/snapshot_sender.h"
 #include "server/node/snapshots/snapshot_taker.h"
@@ -26,11 +29,13 @@ namespace lockd::node {
 
 class Snapshots {
  public:
-  // All arguments must outlive this object.
-  Snapshots(NodeContext& context, ClientLinks& connections, PeerLinks& peer_links, Gate& gate)
-      : context_(context),
-        backup_(context, connections, gate, taker_),
-        sender_(context, peer_links) {}
+  // All references but `recovered` must outlive this object. `kept` is as in RecoveredSnapshots.
+  Snapshots(NodeContext& context, Peers& peers, Health& health, ClientLinks& connections,
+            Gate& gate, const raft::RecoveredLog& recovered, std::vector<raft::SnapshotId> kept);
+
+  [[nodiscard]] SnapshotFiles& files() { return files_; }
+  [[nodiscard]] auto handlers() { return std::tie(backup_); }
+  [[nodiscard]] LocalTime NextWakeup(Timers timers) const;
 
   // Passes the result to the activity that started the job. Ignores jobs that were abandoned.
   void OnJobDone(const storage::SnapshotJobDone& done);
@@ -43,15 +48,9 @@ class Snapshots {
   void OnApplied(size_t entry_bytes) { taker_.OnApplied(entry_bytes); }
   // Call after the entries of a loop iteration are applied, so that a snapshot includes them.
   void ContinueTaking(LocalTime now);
-  [[nodiscard]] LocalTime NextTakingWakeup() const {
-    return std::min(taker_.NextWakeup(), backup_.NextWakeup());
-  }
-  // Returns the handler of clients' snapshot requests.
-  [[nodiscard]] SnapshotBackup& backup() { return backup_; }
 
   // -- Sending, on a leader --
   void ContinueSending(LocalTime now) { sender_.OnTime(now); }
-  [[nodiscard]] LocalTime NextSendingWakeup() const { return sender_.NextWakeup(); }
 
   // -- Receiving, on a follower --
   // Returns true if a received snapshot has just replaced the state. The caller must then discard
@@ -63,10 +62,12 @@ class Snapshots {
 
  private:
   NodeContext& context_;
-  SnapshotTaker taker_{context_};
+  const Peers& peers_;
+  SnapshotFiles files_;
+  SnapshotTaker taker_;
   SnapshotBackup backup_;
   SnapshotSender sender_;
-  SnapshotReceiver receiver_{context_};
+  SnapshotReceiver receiver_{context_, files_};
 };
 
 }  // namespace lockd::node

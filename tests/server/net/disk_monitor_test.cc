@@ -1,4 +1,4 @@
-// DiskWatch on the disk of a temporary folder.
+// DiskMonitor on the disk of a temporary folder.
 #include "server/net/disk_monitor.h"
 
 #include <filesystem>
@@ -16,7 +16,7 @@ namespace {
 class FreeSpace : public LoopTest {
  protected:
   void Watch(const std::string& folder) {
-    watch_ = std::make_unique<DiskWatch>(
+    watch_ = MonitorFreeSpace(
         &io_, &disk_, folder,
         [this](const absl::StatusOr<uint64_t>& free_bytes) { told_.push_back(free_bytes); });
   }
@@ -27,7 +27,7 @@ class FreeSpace : public LoopTest {
   TestDisk disk_{&io_};
   const std::string missing_ = disk_.folder() + "/missing";
   std::vector<absl::StatusOr<uint64_t>> told_;
-  std::unique_ptr<DiskWatch> watch_;
+  std::unique_ptr<DiskMonitor> watch_;
 };
 
 TEST_F(FreeSpace, IsMeasured) {

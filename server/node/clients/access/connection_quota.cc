@@ -80,7 +80,7 @@ bool ConnectionQuota::Promote(Seat& seat) {
 }
 
 void ConnectionQuota::DisplaceExcess(Tenant& tenant) {
-  const uint64_t sessions = context_.database->UsageOf(tenant.principal).sessions;
+  const uint64_t sessions = tenants_.SessionsOf(tenant);
   const uint64_t allowed = 2 * sessions + kSpareExcess;
   for (int step = 0; step < kDisplacementStepsMax; ++step) {
     if (tenant.excess.size() <= allowed) return;
@@ -107,9 +107,9 @@ void ConnectionQuota::Close(ConnectionId id, Tenant& tenant) {
 }
 
 void ConnectionQuota::OnTime(LocalTime now) {
-  const LocalTime next = AddMs(now, context_.options.hello_timeout_ms);
+  const LocalTime next = AddMs(now, hello_timeout_ms_);
   for (auto it = reviews_.rbegin(); it != reviews_.rend() && !it->at; ++it) it->at = next;
-  for (int done = 0; done < kReviewsPerTurnMax && NextDeadline() <= now; ++done) {
+  for (int done = 0; done < kReviewsPerTurnMax && NextWakeup() <= now; ++done) {
     const ConnectionId id = reviews_.front().connection;
     reviews_.pop_front();
     const auto seat = seats_.find(id);
@@ -122,7 +122,7 @@ void ConnectionQuota::OnTime(LocalTime now) {
   }
 }
 
-LocalTime ConnectionQuota::NextDeadline() const {
+LocalTime ConnectionQuota::NextWakeup() const {
   return reviews_.empty() ? kNeverLocal : reviews_.front().at.value_or(kNeverLocal);
 }
 

@@ -29,7 +29,6 @@
 #include "protocol/base/time.h"
 #include "server/node/clients/access/tenants.h"
 #include "server/node/clients/client_links.h"
-#include "server/node/context.h"
 #include "server/node/types.h"
 
 namespace lockd::node {
@@ -38,16 +37,16 @@ class ConnectionQuota {
  public:
   static constexpr size_t kSpareExcess = 16;
 
-  // All arguments must outlive this object.
-  ConnectionQuota(NodeContext& context, ClientLinks& links, Tenants& tenants)
-      : context_(context), links_(links), tenants_(tenants) {}
+  // Both references must outlive this object.
+  ConnectionQuota(int64_t hello_timeout_ms, ClientLinks& links, Tenants& tenants)
+      : hello_timeout_ms_(hello_timeout_ms), links_(links), tenants_(tenants) {}
 
   // Call after ClientLinks has handled a hello. May close this connection or an excess one.
   void OnHello(ConnectionId id);
   void OnClosed(ConnectionId id);
   // Closes the excess connections that have had no session for too long.
   void OnTime(LocalTime now);
-  [[nodiscard]] LocalTime NextDeadline() const;
+  [[nodiscard]] LocalTime NextWakeup() const;
 
   struct Standing {
     Tenant& tenant;
@@ -75,7 +74,7 @@ class ConnectionQuota {
   void DisplaceExcess(Tenant& tenant);
   void Close(ConnectionId id, Tenant& tenant);
 
-  NodeContext& context_;
+  const int64_t hello_timeout_ms_;
   ClientLinks& links_;
   Tenants& tenants_;
   absl::flat_hash_map<ConnectionId, Seat> seats_;

@@ -1,12 +1,15 @@
 #include "server/node/clients/access/gate.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <string>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
 #include "protocol/limits.h"
-#include "server/node/clients/access/tree_claims.h"
+#include "protocol/lock.pb.h"
 #include "server/node/clients/relays.h"
 
 namespace lockd::node {
@@ -38,6 +41,27 @@ std::string DeedOf(const Need& need, Opcode opcode) {
       break;
   }
   return absl::StrCat(verb, " anything");
+}
+
+// The right to claim the parents of a lock in a tree (<lockd/lock_tree.h>).
+//
+// A client that may lock "billing/42" also needs an intention on "billing". The policy need not
+// name that parent. An intention blocks only a client that locks the parent as a whole, which the
+// lock on the child is meant to block anyway.
+//
+// Returns true if `mode` is intent-shared or intent-exclusive, and `wire` also claims a name that
+// begins with `name` and a slash. The longest name of such a chain is no parent, so if the caller
+// may lock every name that is no parent, each parent is above a name that it may lock.
+bool IsParentClaim(absl::string_view name, pb::LockMode mode, const pb::AcquireRequest& wire) {
+  if (mode != pb::LOCK_MODE_INTENT_SHARED && mode != pb::LOCK_MODE_INTENT_EXCLUSIVE) return false;
+  // The request is not validated yet, and the search is quadratic.
+  if (static_cast<size_t>(wire.also_size()) >= kNamesMax) return false;
+  const auto is_below = [name](absl::string_view other) {
+    return other.size() > name.size() && other[name.size()] == '/' && absl::StartsWith(other, name);
+  };
+  return is_below(wire.name()) ||
+         std::any_of(wire.also().begin(), wire.also().end(),
+                     [&](const pb::Claim& claim) { return is_below(claim.name()); });
 }
 
 }  // namespace

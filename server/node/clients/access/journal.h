@@ -20,8 +20,13 @@
 #include "protocol/opcode.h"
 #include "server/node/clients/requests/pending_requests.h"
 #include "server/node/context.h"
+#include "server/node/types.h"
 
 namespace lockd::node {
+
+// Adds the fields of `message` that are set and on an allowlist. So secrets and lock values never
+// reach a log, even if the protocol gains new fields.
+void AddMessageFields(const google::protobuf::Message& message, Fields* fields);
 
 class Journal {
  public:

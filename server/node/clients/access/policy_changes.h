@@ -1,6 +1,6 @@
 // PolicyChanges: turns both ways to change the policy into commands. An operator can send requests,
 // or a node that was started with --policy-override sends its policy to the leader over a peer link
-// (policy_override.h).
+// (PolicyOverride).
 //
 // A small policy is one command. A larger one is staged chunk by chunk in the replicated state, and
 // one more command puts it into force, so no client is ever checked against a part of a policy.
@@ -9,30 +9,64 @@
 #ifndef LOCKD_SERVER_NODE_CLIENTS_ACCESS_POLICY_CHANGES_H_
 #define LOCKD_SERVER_NODE_CLIENTS_ACCESS_POLICY_CHANGES_H_
 
+#include <cstddef>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
+#include "protocol/base/policy.h"
 #include "protocol/base/time.h"
 #include "protocol/lock.pb.h"
-#include "server/node/clients/access/policy_override.h"
 #include "server/node/clients/client_links.h"
 #include "server/node/clients/requests/command_requests.h"
 #include "server/node/clients/requests/group_commit.h"
 #include "server/node/context.h"
+#include "server/node/peers/formation.h"
 #include "server/node/peers/peer_links.h"
 #include "server/state/types.h"
 
 namespace lockd::node {
 
+// PolicyOverride: decides what a node that was started with --policy-override offers to the leader.
+//
+// The leader does not reply. The node sees the progress in its own state, and repeats an offer
+// until the state shows it. A large policy is offered chunk by chunk, with the file's hash as
+// upload id.
+class PolicyOverride {
+ public:
+  // `context` must outlive this object.
+  explicit PolicyOverride(NodeContext& context);
+
+  // Returns true until the state shows that the file has been used.
+  [[nodiscard]] bool is_pending() const { return is_pending_; }
+  // Returns the message to send to the leader now, if one is due. Requires is_pending().
+  [[nodiscard]] std::optional<pb::PolicyOverride> NextOffer(LocalTime now);
+
+ private:
+  void Finish();
+  // Returns the number of this file's chunks that are staged, and reschedules the next offer.
+  size_t FollowUpload(LocalTime now);
+
+  NodeContext& context_;
+  bool is_pending_;
+  bool has_tried_ = false;
+  std::vector<Policy> chunks_;               // empty if the policy needs none
+  std::pair<uint64_t, size_t> last_seen_{};  // the id and the chunk count of the staged upload
+  LocalTime offer_at_;
+};
+
 class PolicyChanges {
  public:
   // All arguments must outlive this object.
-  PolicyChanges(NodeContext& context, ClientLinks& links, PeerLinks& peer_links,
-                CommandRequests& commands, GroupCommit& group_commit)
+  PolicyChanges(NodeContext& context, const Formation& formation, ClientLinks& links,
+                PeerLinks& peer_links, CommandRequests& commands, GroupCommit& group_commit)
       : context_(context),
+        formation_(formation),
         links_(links),
         peer_links_(peer_links),
         commands_(commands),
@@ -64,6 +98,7 @@ class PolicyChanges {
              absl::string_view result);
 
   NodeContext& context_;
+  const Formation& formation_;
   ClientLinks& links_;
   PeerLinks& peer_links_;
   CommandRequests& commands_;

@@ -34,7 +34,7 @@ namespace lockd::node {
 class QuotaGate {
  public:
   // All arguments must outlive this object.
-  QuotaGate(NodeContext& context, ClientLinks& links, Tenants& tenants,
+  QuotaGate(const NodeContext& context, ClientLinks& links, Tenants& tenants,
             ConnectionQuota& connections, CommandRequests& commands)
       : context_(context),
         links_(links),
@@ -80,7 +80,7 @@ class QuotaGate {
   void Refuse(const RequestRef& request, const pb::Mutation* mutation, Tenant& tenant,
               const Refusal& refusal);
 
-  NodeContext& context_;
+  const NodeContext& context_;
   ClientLinks& links_;
   Tenants& tenants_;
   ConnectionQuota& connections_;

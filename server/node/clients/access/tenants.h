@@ -84,6 +84,9 @@ class Tenants {
   void OnConnectionsChanged(Tenant& tenant);
   [[nodiscard]] const std::map<std::string, Tenant>& all() const { return tenants_; }
 
+  [[nodiscard]] uint64_t SessionsOf(const Tenant& tenant) const {
+    return context_.database->UsageOf(tenant.principal).sessions;
+  }
   // Returns the quotas under the current policy.
   [[nodiscard]] const QuotaLimits& LimitsOf(Tenant& tenant) const;
   // Returns the message for a refusal, which names the principal, the quota and its value.

@@ -23,7 +23,7 @@ class UsageRequests {
   static constexpr int kPrincipalsPerPage = 32;
 
   // All arguments must outlive this object.
-  UsageRequests(NodeContext& context, ClientLinks& links, Gate& gate, Tenants& tenants,
+  UsageRequests(const NodeContext& context, ClientLinks& links, Gate& gate, Tenants& tenants,
                 ConnectionQuota& connections)
       : context_(context),
         links_(links),
@@ -41,7 +41,7 @@ class UsageRequests {
   [[nodiscard]] std::optional<std::string> FirstPrincipalFrom(const std::string& from) const;
   void FillUsage(const std::string& principal, pb::PrincipalUsage* usage);
 
-  NodeContext& context_;
+  const NodeContext& context_;
   ClientLinks& links_;
   Gate& gate_;
   Tenants& tenants_;

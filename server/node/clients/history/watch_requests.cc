@@ -35,7 +35,7 @@ std::string Fault(const pb::WatchRequest& wire) {
 void WatchRequests::On(const RequestRef& request, const pb::WatchRequest& wire) {
   if (const std::string fault = Fault(wire); !fault.empty()) {
     links_.ReplyError(request, pb::ERROR_CODE_INVALID_ARGUMENT, fault);
-  } else if (context_.is_loading || context_.is_forming()) {
+  } else if (context_.is_loading || formation_.is_forming()) {
     links_.ReplyNotServing(request);
   } else if (const absl::string_view excess = watches_.Add(request, wire); !excess.empty()) {
     links_.ReplyError(request, pb::ERROR_CODE_RESOURCE_EXHAUSTED, excess,

@@ -11,14 +11,16 @@
 #include "server/node/clients/history/watches.h"
 #include "server/node/clients/requests/pending_requests.h"
 #include "server/node/context.h"
+#include "server/node/peers/formation.h"
 
 namespace lockd::node {
 
 class WatchRequests {
  public:
   // All arguments must outlive this object.
-  WatchRequests(NodeContext& context, ClientLinks& links, Gate& gate, Watches& watches)
-      : context_(context), links_(links), gate_(gate), watches_(watches) {}
+  WatchRequests(NodeContext& context, const Formation& formation, ClientLinks& links, Gate& gate,
+                Watches& watches)
+      : context_(context), formation_(formation), links_(links), gate_(gate), watches_(watches) {}
 
   void On(const RequestRef& request, const pb::WatchRequest& wire);
   // Call after the entries of a loop iteration are applied.
@@ -28,6 +30,7 @@ class WatchRequests {
   void SendReplies(LocalTime now);
 
   NodeContext& context_;
+  const Formation& formation_;
   ClientLinks& links_;
   Gate& gate_;
   Watches& watches_;

@@ -1,7 +1,16 @@
 #include "server/node/clients/history/watches.h"
 
 #include <algorithm>
+#include <cstddef>
 
+#include "absl/strings/string_view.h"
+#include "consensus/raft/types.h"
+#include "protocol/base/check.h"
+#include "protocol/frame.h"
+#include "protocol/limits.h"
+#include "protocol/lock.pb.h"
+#include "server/node/clients/history/change_history.h"
+#include "server/node/clients/requests/lock_wire.h"
 #include "server/state/lock_changes.h"
 
 namespace lockd::node {
@@ -23,7 +32,94 @@ void SetPlace(const WatchPlace& place, pb::WatchReply* reply) {
   reply->set_through_events(static_cast<uint32_t>(place.changes));
 }
 
+// The space for events in a reply. The rest is for the header, the stamp and the position.
+constexpr size_t kEventsBytesMax = kClientFrameBytesMax - 256;
+constexpr size_t kEventHeadBytes = 4;
+static_assert(kLockNameBytesMax + kValueBytesMax + kOwnerIdBytesMax + 256 < kEventsBytesMax,
+              "one event fits into any empty reply");
+
+// Adds the events of one entry, and returns false if they do not all fit. In that case the whole
+// entry is left for the next reply, unless `reply` had no events before: then `reply` keeps those
+// that fit, and `*place` points into the entry.
+bool AddEntry(const ChangeHistory::Entry& entry, const LockFilter& filter, size_t* bytes,
+              WatchPlace* place, pb::WatchReply* reply) {
+  const int before = reply->events_size();
+  const size_t known = entry.index == place->after + 1 ? place->changes : 0;
+  absl::string_view changes = entry.changes;
+  state::LockChange change;
+  for (size_t position = 0; state::NextLockChange(&changes, &change); ++position) {
+    if (position < known || !filter.Matches(change.name)) continue;
+    pb::LockEvent* const event = reply->add_events();
+    FillEvent(entry.index, change, event);
+    *bytes += event->ByteSizeLong() + kEventHeadBytes;
+    if (*bytes <= kEventsBytesMax) continue;
+    const int kept = before > 0 ? before : reply->events_size() - 1;
+    reply->mutable_events()->DeleteSubrange(kept, reply->events_size() - kept);
+    *place = {.after = entry.index - 1, .changes = before > 0 ? 0 : position};
+    return false;
+  }
+  *place = {.after = entry.index};
+  return true;
+}
+
+// Adds the matching events after `*place` to `reply`, and advances `*place`. Stops when the reply
+// is full, when `*work_left` bytes of changes have been read, or at the end of the history. An
+// entry is split between replies only if it does not fit into an empty one.
+void ReadEvents(const ChangeHistory& history, const LockFilter& filter, size_t* work_left,
+                WatchPlace* place, pb::WatchReply* reply) {
+  size_t bytes = 0;
+  for (auto entry = history.After(place->after); entry != history.end(); ++entry) {
+    if (*work_left == 0) return;
+    *work_left -= std::min(*work_left, entry->changes.size());
+    if (!AddEntry(*entry, filter, &bytes, place, reply)) return;
+  }
+  if (place->after < history.through_index()) *place = {.after = history.through_index()};
+}
+
 }  // namespace
+
+void WatchIndex::Add(const LockFilter& filter, WatchId watch) {
+  Groups& groups = filter.is_prefix ? of_prefix_ : of_name_;
+  const auto [group, is_new] = groups.try_emplace(filter.text);
+  group->second.insert(watch);
+  if (is_new && filter.is_prefix) ++prefix_lengths_[filter.text.size()];
+}
+
+void WatchIndex::Remove(const LockFilter& filter, WatchId watch) {
+  Groups& groups = filter.is_prefix ? of_prefix_ : of_name_;
+  const auto group = groups.find(filter.text);
+  LOCKD_CHECK(group != groups.end() && group->second.erase(watch) == 1, "watch ", watch,
+              " does not wait");
+  if (!group->second.empty()) return;
+  groups.erase(group);
+  if (filter.is_prefix) ForgetLength(filter.text.size());
+}
+
+std::vector<WatchId> WatchIndex::Take(absl::string_view name) {
+  std::vector<WatchId> taken;
+  TakeGroup(name, &of_name_, &taken);
+  auto next = prefix_lengths_.begin();
+  while (next != prefix_lengths_.end() && next->first <= name.size()) {
+    const size_t length = next->first;
+    const size_t groups = of_prefix_.size();
+    TakeGroup(name.substr(0, length), &of_prefix_, &taken);
+    if (of_prefix_.size() < groups) ForgetLength(length);
+    next = prefix_lengths_.upper_bound(length);
+  }
+  return taken;
+}
+
+void WatchIndex::TakeGroup(absl::string_view text, Groups* groups, std::vector<WatchId>* taken) {
+  const auto group = groups->find(text);
+  if (group == groups->end()) return;
+  taken->insert(taken->end(), group->second.begin(), group->second.end());
+  groups->erase(group);
+}
+
+void WatchIndex::ForgetLength(size_t length) {
+  const auto place = prefix_lengths_.find(length);
+  if (--place->second == 0) prefix_lengths_.erase(place);
+}
 
 void Watches::MatchChanges(size_t* work_left) {
   // The history has dropped entries before they were matched.

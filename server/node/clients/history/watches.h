@@ -18,24 +18,67 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
+#include "absl/strings/match.h"
 #include "absl/strings/string_view.h"
 #include "consensus/raft/types.h"
 #include "protocol/base/time.h"
 #include "protocol/lock.pb.h"
 #include "server/node/clients/history/change_history.h"
-#include "server/node/clients/history/lock_filter.h"
-#include "server/node/clients/history/watch_index.h"
-#include "server/node/clients/history/watch_page.h"
 #include "server/node/clients/requests/pending_requests.h"
 #include "server/node/types.h"
 
 namespace lockd::node {
+
+// Selects locks by exact name or by prefix.
+struct LockFilter {
+  std::string text;
+  bool is_prefix = false;  // if false, `text` is an exact name
+
+  [[nodiscard]] bool Matches(absl::string_view name) const {
+    return is_prefix ? absl::StartsWith(name, text) : name == text;
+  }
+};
+
+// A position in the history: after entry `after`, and after the first `changes` changes of the next
+// entry. `changes` counts the changes of all locks, not only those that the watch selects. A
+// position is valid at every node.
+struct WatchPlace {
+  raft::Index after;
+  size_t changes = 0;
+};
+
+// Identifies a watch. Ids ascend in order of arrival.
+using WatchId = uint64_t;
+
+// WatchIndex: finds the watches that wait for an event of a given lock.
+//
+// An event costs one lookup for its name, plus one for each distinct prefix length in use. The cost
+// does not depend on the number of watches on other locks.
+class WatchIndex {
+ public:
+  void Add(const LockFilter& filter, WatchId watch);
+  // The watch must be in the index.
+  void Remove(const LockFilter& filter, WatchId watch);
+  // Removes and returns the watches whose filters match `name`.
+  [[nodiscard]] std::vector<WatchId> Take(absl::string_view name);
+
+ private:
+  using Groups = absl::flat_hash_map<std::string, absl::btree_set<WatchId>>;
+
+  static void TakeGroup(absl::string_view text, Groups* groups, std::vector<WatchId>* taken);
+  void ForgetLength(size_t length);
+
+  Groups of_name_;
+  Groups of_prefix_;
+  absl::btree_map<size_t, size_t> prefix_lengths_;  // length -> number of prefixes in of_prefix_
+};
 
 struct WatchLimits {
   size_t watches_max = 16'384;

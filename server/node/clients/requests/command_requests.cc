@@ -238,8 +238,8 @@ void CommandRequests::On(const RequestRef& request, const pb::RaiseTokenFloorReq
 }
 
 bool CommandRequests::ServesSessions(const RequestRef& request) {
-  if (context_.sole_voter_refusal.empty() || !context_.is_serving) return true;
-  links_.ReplyError(request, pb::ERROR_CODE_UNAVAILABLE, context_.sole_voter_refusal,
+  if (peers_.sole_voter_refusal().empty() || !context_.is_serving) return true;
+  links_.ReplyError(request, pb::ERROR_CODE_UNAVAILABLE, peers_.sole_voter_refusal(),
                     context_.options.retry_after_ms);
   return false;
 }
@@ -318,10 +318,10 @@ void CommandRequests::Submit(const RequestRef& request, const state::Command& co
     return;
   }
   // What comes during a hand-over waits for the next leader, whose disk may have space.
-  const bool is_refused = context_.disk_space.is_low() && !context_.is_handing_over;
+  const bool is_refused = disk_space_.is_low() && !context_.is_handing_over;
   if (admission == Admission::kNewWork && is_refused) {
     LOCKD_REACH(kRefusedForDiskSpace);
-    links_.ReplyError(request, pb::ERROR_CODE_RESOURCE_EXHAUSTED, context_.disk_space.Refusal(),
+    links_.ReplyError(request, pb::ERROR_CODE_RESOURCE_EXHAUSTED, disk_space_.Refusal(),
                       std::max(context_.options.retry_after_ms, DiskSpace::kRetryAfterMs));
     return;
   }

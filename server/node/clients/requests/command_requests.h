@@ -19,6 +19,8 @@
 #include "server/node/clients/requests/keep_alive_collector.h"
 #include "server/node/clients/requests/pending_requests.h"
 #include "server/node/context.h"
+#include "server/node/health/disk_space.h"
+#include "server/node/peers/peers.h"
 #include "server/state/command.h"
 #include "server/state/types.h"
 
@@ -27,9 +29,12 @@ namespace lockd::node {
 class CommandRequests {
  public:
   // All must outlive this.
-  CommandRequests(NodeContext& context, ClientLinks& links, Answers& answers,
-                  GroupCommit& group_commit, KeepAliveCollector& keep_alives)
+  CommandRequests(const NodeContext& context, const Peers& peers, const DiskSpace& disk_space,
+                  ClientLinks& links, Answers& answers, GroupCommit& group_commit,
+                  KeepAliveCollector& keep_alives)
       : context_(context),
+        peers_(peers),
+        disk_space_(disk_space),
         links_(links),
         answers_(answers),
         group_commit_(group_commit),
@@ -81,7 +86,9 @@ class CommandRequests {
   void SubmitMutation(const RequestRef& request, const Request& wire, size_t bytes,
                       Admission admission, size_t clean_up_bytes = 0);
 
-  NodeContext& context_;
+  const NodeContext& context_;
+  const Peers& peers_;
+  const DiskSpace& disk_space_;
   ClientLinks& links_;
   Answers& answers_;
   GroupCommit& group_commit_;

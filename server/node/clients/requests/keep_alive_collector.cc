@@ -52,7 +52,7 @@ void KeepAliveCollector::AppendWaiters(const Slot& slot, size_t place, KeepAlive
   for (const KeepAliveRef& other : slot.others) waiters->emplace_back(other).place = place;
 }
 
-LocalTime KeepAliveCollector::due_at() const {
+LocalTime KeepAliveCollector::NextWakeup() const {
   if (empty()) return kNeverLocal;
   return slots_.size() >= kBurst ? taken_at_ : AddMs(taken_at_, pause_ms_);
 }

@@ -47,7 +47,7 @@ class KeepAliveCollector {
   void OnTime(LocalTime now) { now_ = now; }
   [[nodiscard]] bool empty() const { return places_.empty(); }
   // When they need an entry of their own; kNeverLocal when nothing is collected.
-  [[nodiscard]] LocalTime due_at() const;
+  [[nodiscard]] LocalTime NextWakeup() const;
 
   struct Taken {
     state::KeepAlives command;

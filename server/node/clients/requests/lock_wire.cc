@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "protocol/base/check.h"
+#include "server/state/settings.h"
 
 namespace lockd::node {
 namespace {
@@ -473,6 +474,15 @@ void FillEvent(raft::Index index, const state::LockChange& change, pb::LockEvent
   event->set_value(std::string(change.value));
   event->set_reason(WireOf(change.end));
   event->set_converts_acquire_id(change.converts.value());
+}
+
+void FillSettings(const state::Settings& settings,
+                  google::protobuf::RepeatedPtrField<pb::Setting>* wire) {
+  for (const state::NamedSetting& setting : state::ListSettings(settings)) {
+    pb::Setting* const added = wire->Add();
+    added->set_name(setting.name);
+    added->set_value(setting.value);
+  }
 }
 
 }  // namespace lockd::node

@@ -67,6 +67,8 @@ void FillListedLock(const state::LockView& view, pb::LockRecord* record);
 void FillWaiter(const state::WaiterView& view, pb::WaiterRecord* record);
 void FillSession(const state::SessionView& view, pb::SessionRecord* record);
 void FillEvent(raft::Index index, const state::LockChange& change, pb::LockEvent* event);
+void FillSettings(const state::Settings& settings,
+                  google::protobuf::RepeatedPtrField<pb::Setting>* wire);
 
 }  // namespace lockd::node
 

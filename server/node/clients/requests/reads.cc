@@ -1,16 +1,23 @@
 #include "server/node/clients/requests/reads.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <string>
+#include <tuple>
 #include <utility>
+#include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
 #include "protocol/frame.h"
+#include "protocol/limits.h"
+#include "protocol/lock.pb.h"
 #include "protocol/policy_wire.h"
-#include "server/node/clients/history/recent_events.h"
+#include "server/node/clients/history/change_history.h"
 #include "server/node/clients/requests/folders.h"
 #include "server/node/clients/requests/lock_wire.h"
-#include "server/node/replication/setting_changes.h"
+#include "server/state/lock_changes.h"
 
 namespace lockd::node {
 namespace {
@@ -107,7 +114,96 @@ bool IsList(const Reads::Query& query) {
          std::holds_alternative<pb::GetPolicyChunkRequest>(query);
 }
 
+static_assert(kRecentEventsMax * (kOwnerIdBytesMax + 128) + 1024 < kClientFrameBytesMax);
+
+// Returns the changes of `name` in one entry, oldest first, without names and values.
+std::vector<state::LockChange> TimelineChangesIn(const ChangeHistory::Entry& entry,
+                                                 absl::string_view name) {
+  std::vector<state::LockChange> found;
+  absl::string_view changes = entry.changes;
+  for (state::LockChange change; state::NextLockChange(&changes, &change);) {
+    if (change.kind == state::LockChangeKind::kValue || change.name != name) continue;
+    change.name = {};
+    change.value = {};
+    found.push_back(change);
+  }
+  return found;
+}
+
+// Finds the recent events of one lock, for GetLock with `events_max`.
+// Walks backwards through the changes of all locks, and sets the fields of `reply` that start with
+// `events`. Returns the number of changes read, which exceeds `changes_max` by at most one entry.
+size_t FindRecentEvents(const ChangeHistory& history, const pb::GetLockRequest& query,
+                        size_t changes_max, pb::GetLockReply* reply) {
+  const int count_max = static_cast<int>(std::min<size_t>(query.events_max(), kRecentEventsMax));
+  const raft::Index through{query.events_through_index()};
+  auto entry = through.is_zero() ? history.end() : history.After(through);
+  size_t read = 0;
+  while (entry != history.begin()) {
+    --entry;
+    if (read >= changes_max || reply->events_size() == count_max) {
+      reply->set_events_next_index(entry->index.value());
+      break;
+    }
+    read += entry->count;
+    std::vector<state::LockChange> changes = TimelineChangesIn(*entry, query.name());
+    for (; !changes.empty() && reply->events_size() < count_max; changes.pop_back()) {
+      pb::LockEvent* const event = reply->add_events();
+      FillEvent(entry->index, changes.back(), event);
+      event->set_timestamp(entry->wall_time.value());
+    }
+    reply->set_events_since(entry->wall_time.value());
+  }
+  return read;
+}
+
+// Skipping so many locks without waiters costs about as much as examining one record.
+constexpr uint64_t kSkippedPerRecord = 4'096;
+// The work of keeping a lock, in examined records.
+constexpr size_t kWorkPerKeptLock = 2;
+
 }  // namespace
+
+size_t ContendedSearch::Step(const state::LockTable& locks, absl::string_view prefix,
+                             const Rights& rights, size_t count_max, size_t work_max) {
+  const auto& contended = locks.contended();
+  size_t work = 0;
+  for (; work < work_max && next_slot_ < contended.end_index(); ++work) {
+    const uint64_t end = std::min(next_slot_ + kSkippedPerRecord, contended.end_index());
+    next_slot_ = contended.Next(next_slot_, end);
+    if (next_slot_ == end) continue;
+    const state::LockRecord& lock = locks[state::LockSlot(static_cast<uint32_t>(next_slot_++))];
+    if (kept_.size() == count_max && lock.waiter_count <= kept_.back().waiters) continue;
+    const absl::string_view name = lock.name.view();
+    if (!absl::StartsWith(name, prefix) || !rights.Allow(Verb::kRead, name)) continue;
+    const auto place = std::partition_point(kept_.begin(), kept_.end(), [&](const Kept& kept) {
+      return kept.waiters >= lock.waiter_count;
+    });
+    kept_.insert(place, {lock.waiter_count, std::string(name)});
+    if (kept_.size() > count_max) kept_.pop_back();
+    work += kWorkPerKeptLock;
+  }
+  is_done_ = next_slot_ >= contended.end_index();
+  return work;
+}
+
+std::vector<state::LockView> ContendedSearch::Result(const state::LockDatabase& database,
+                                                     const Rights& rights) const {
+  std::vector<state::LockView> locks;
+  for (const Kept& kept : kept_) {
+    // The policy may have changed since the lock was visited.
+    if (!rights.Allow(Verb::kRead, kept.name)) continue;
+    state::LockView lock = database.GetLock(kept.name, /*holds_max=*/1);
+    if (lock.waiters > 0) locks.push_back(std::move(lock));
+  }
+  std::sort(locks.begin(), locks.end(), [](const state::LockView& a, const state::LockView& b) {
+    return std::tie(b.waiters, a.name) < std::tie(a.waiters, b.name);
+  });
+  // A lock that was freed and taken again during the search may have been visited twice.
+  const auto is_same = [](const auto& a, const auto& b) { return a.name == b.name; };
+  locks.erase(std::unique(locks.begin(), locks.end(), is_same), locks.end());
+  return locks;
+}
 
 void Reads::On(const RequestRef& request, Query query) {
   Read read{.request = request, .query = std::move(query)};
@@ -366,8 +462,9 @@ void Reads::AnswerMostContended(Read read, int64_t age_ms) {
   const auto& query = std::get<pb::ListLocksRequest>(read.query);
   const ConnectionId connection = read.request.connection;
   const Rights& rights = connections_.CallerOf(connection).rights();
-  const uint64_t received = context_.snapshots.received;
-  if (std::exchange(read.snapshots_received, received) != received) read.search = {};
+  if (std::exchange(read.snapshots_received, snapshots_received_) != snapshots_received_) {
+    read.search = {};
+  }
   const size_t count_max = std::min(PageCount(query.count_max()), ContendedSearch::kCountMax);
   const size_t work_per_lock = WorkPerLock(rights, query);
   list_work_ += work_per_lock * read.search.Step(context_.database->locks(), query.prefix(), rights,

@@ -18,22 +18,96 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <list>
 #include <map>
 #include <optional>
+#include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
+#include "absl/strings/string_view.h"
 #include "consensus/raft/types.h"
+#include "protocol/base/policy.h"
 #include "protocol/lock.pb.h"
 #include "server/node/clients/access/gate.h"
 #include "server/node/clients/client_links.h"
 #include "server/node/clients/history/last_ends.h"
-#include "server/node/clients/requests/contended_search.h"
-#include "server/node/clients/requests/fair_queue.h"
 #include "server/node/clients/requests/pending_requests.h"
 #include "server/node/context.h"
+#include "server/node/types.h"
+#include "server/state/lock_database.h"
+#include "server/state/types.h"
 
 namespace lockd::node {
+
+// FairQueue: a queue that serves client connections in rotation, so that a connection with many
+// items does not hold up the others. The items of one connection keep their order.
+template <typename Item>
+class FairQueue {
+ public:
+  void Push(ConnectionId connection, Item item) {
+    std::list<Item>& items = items_[connection];
+    if (items.empty()) rotation_.push_back(connection);
+    items.push_back(std::move(item));
+    ++size_;
+  }
+
+  // Removes and returns the oldest item of the next connection. The queue must not be empty.
+  [[nodiscard]] Item Pop() {
+    const ConnectionId connection = rotation_.front();
+    rotation_.pop_front();
+    std::list<Item>& items = items_.at(connection);
+    Item item = std::move(items.front());
+    items.pop_front();
+    --size_;
+    if (items.empty()) {
+      items_.erase(connection);
+    } else {
+      rotation_.push_back(connection);
+    }
+    return item;
+  }
+
+  [[nodiscard]] bool Has(ConnectionId connection) const { return items_.contains(connection); }
+  [[nodiscard]] bool empty() const { return size_ == 0; }
+  [[nodiscard]] size_t size() const { return size_; }
+
+ private:
+  std::map<ConnectionId, std::list<Item>> items_;  // no list is empty
+  std::deque<ConnectionId> rotation_;              // the keys of items_, next to be served first
+  size_t size_ = 0;
+};
+
+// ContendedSearch: finds the locks with the most waiters among those that a client may read.
+//
+// The search visits only locks that have waiters, so its cost does not depend on how many locks are
+// held. If very many have waiters, it takes several steps, and the state may change between them. A
+// lock that has waiters throughout is visited exactly once.
+class ContendedSearch {
+ public:
+  static constexpr size_t kCountMax = 32;
+
+  // Visits the next locks, and keeps the `count_max` most contended of all that were visited.
+  // Returns the work done, in examined records. Stops when it reaches `work_max`.
+  size_t Step(const state::LockTable& locks, absl::string_view prefix, const Rights& rights,
+              size_t count_max, size_t work_max);
+  [[nodiscard]] bool is_done() const { return is_done_; }
+  // Returns the present state of the locks that were kept and still have waiters, the most
+  // contended first. Locks with equally many waiters are ordered by name.
+  [[nodiscard]] std::vector<state::LockView> Result(const state::LockDatabase& database,
+                                                    const Rights& rights) const;
+
+ private:
+  struct Kept {
+    uint32_t waiters = 0;
+    std::string name;
+  };
+
+  uint64_t next_slot_ = 0;
+  bool is_done_ = false;
+  std::vector<Kept> kept_;  // the most contended first
+};
 
 class Reads {
  public:
@@ -50,6 +124,7 @@ class Reads {
   void OnReleased(const raft::ReleasedRead& released);
   // More is applied.
   void OnApplied();
+  void OnStateReplaced() { ++snapshots_received_; }
   // Answers stale and deferred reads. `age_ms` is the age of this node's state, if it is known.
   void EndTurn(std::optional<int64_t> age_ms);
   // If true, the next loop iteration is due at once.
@@ -95,6 +170,7 @@ class Reads {
   ClientLinks& connections_;
   Gate& gate_;
   LastEnds& last_ends_;
+  uint64_t snapshots_received_ = 0;
   uint64_t last_context_ = 0;
   std::map<uint64_t, Read> waiting_;         // by the core's context number
   std::deque<raft::ReleasedRead> released_;  // in the order in which Raft decided them

@@ -137,7 +137,7 @@ TEST_F(NodeProblems, TheLeaderNamesAFollowerThatLags) {
   TestClient client(env_, leader_);
   TestClient::Session session = client.Open(3'600'000);
   env_.HoldDisk(first_);
-  for (uint64_t entry = 0; entry <= HealthMonitor::kLagEntriesMax; ++entry) {
+  for (uint64_t entry = 0; entry <= Health::kLagEntriesMax; ++entry) {
     client.Release(session, "not held", 1);
   }
   const pb::StatusReply status = Status(leader_);

@@ -28,7 +28,7 @@ class Dialling : public testing::Test {
   }
   // Advances to the next dial, and returns its time.
   int64_t NextDial() {
-    const int64_t ms = (policy_.NextDue().value() + kNanosPerMilli - 1) / kNanosPerMilli;
+    const int64_t ms = (policy_.NextWakeup().value() + kNanosPerMilli - 1) / kNanosPerMilli;
     EXPECT_FALSE(IsDialled(ms - 1));
     EXPECT_TRUE(IsDialled(ms));
     return ms;
@@ -46,7 +46,7 @@ TEST_F(Dialling, BeginsWithTheFirstTurnAndEndsWithALink) {
   EXPECT_FALSE(IsDialled(9'000));
   policy_.OnConnected(kPeer);
   EXPECT_FALSE(IsDialled(99'000));
-  EXPECT_EQ(policy_.NextDue(), kNeverLocal);
+  EXPECT_EQ(policy_.NextWakeup(), kNeverLocal);
 }
 
 // Checks the time from the start of one dial to the start of the next.

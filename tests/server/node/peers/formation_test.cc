@@ -288,7 +288,7 @@ std::vector<uint64_t> PeersOf(const Formation& formation) {
   return ids;
 }
 
-using Peers = std::vector<uint64_t>;
+using PeerIds = std::vector<uint64_t>;
 
 NodeOptions Joiner() {
   NodeOptions options = Options();
@@ -356,31 +356,31 @@ TEST(Formation, AGuestIsOneThatKnowsThisNodeAndCameLaterThanWhatIsApplied) {
   Formation formation = MemberWith(3);
   EXPECT_EQ(formation.OnHello(OfCluster(4, 999)).kind, Kind::kWrongIdentity);
   EXPECT_EQ(formation.OnHello(OfCluster(4, 0)).kind, Kind::kWrongIdentity);
-  EXPECT_EQ(PeersOf(formation), (Peers{2, 3}));
+  EXPECT_EQ(PeersOf(formation), (PeerIds{2, 3}));
   EXPECT_EQ(formation.OnHello(OfCluster(4, 101)).kind, Kind::kAccepted);
   EXPECT_TRUE(formation.ListensTo(NodeId{4}));
-  EXPECT_EQ(PeersOf(formation), (Peers{2, 3, 4}));
+  EXPECT_EQ(PeersOf(formation), (PeerIds{2, 3, 4}));
   // What is applied later says that it has come and gone.
   EXPECT_EQ(formation.SetApplied(kCluster, Members(true), NodeId{4}).kind, Kind::kAccepted);
   EXPECT_FALSE(formation.ListensTo(NodeId{4}));
-  EXPECT_EQ(PeersOf(formation), (Peers{2, 3}));
+  EXPECT_EQ(PeersOf(formation), (PeerIds{2, 3}));
 }
 
 TEST(Formation, AMemberThatStandsInTheLogIsOne) {
   Formation formation = MemberWith(3);
   formation.SetAddedInLog({{.node_id = NodeId{4}, .peer_address = "four"}});
-  EXPECT_EQ(PeersOf(formation), (Peers{2, 3, 4}));
+  EXPECT_EQ(PeersOf(formation), (PeerIds{2, 3, 4}));
   EXPECT_EQ(formation.OnHello(OfCluster(4, 0)).kind, Kind::kAccepted);
   EXPECT_TRUE(formation.ListensTo(NodeId{4}));
   formation.SetAddedInLog({});  // taken back
-  EXPECT_EQ(PeersOf(formation), (Peers{2, 3}));
+  EXPECT_EQ(PeersOf(formation), (PeerIds{2, 3}));
   EXPECT_FALSE(formation.ListensTo(NodeId{4}));
 }
 
 TEST(Formation, AJoinerAsksItsContactAndTakesPartOnceItIsRegistered) {
   Formation formation(Joiner(), EmptyLog());
   EXPECT_FALSE(formation.participates());
-  ASSERT_EQ(PeersOf(formation), Peers{0});
+  ASSERT_EQ(PeersOf(formation), PeerIds{0});
   EXPECT_EQ(formation.peers().front().peer_address, "contact");
   EXPECT_NE(formation.WaitsFor().find("contacting contact"), std::string::npos);
   // Two that join do not make a cluster.
@@ -392,7 +392,7 @@ TEST(Formation, AJoinerAsksItsContactAndTakesPartOnceItIsRegistered) {
   EXPECT_TRUE(formation.participates());
   EXPECT_TRUE(formation.ListensTo(NodeId{2}));
   EXPECT_EQ(formation.cluster_id(), kCluster);
-  EXPECT_EQ(PeersOf(formation), Peers{2});
+  EXPECT_EQ(PeersOf(formation), PeerIds{2});
 }
 
 TEST(Formation, AJoinerUnderAnIdThatAnotherDirectoryHasLeaves) {
@@ -405,7 +405,7 @@ TEST(Formation, AJoinerReadsWhatWasBeforeIt) {
   options.node_id = NodeId{4};
   Formation formation(options, EmptyLog());
   EXPECT_EQ(formation.SetApplied(kCluster, Members(true), NodeId{3}).kind, Kind::kAccepted);
-  EXPECT_EQ(PeersOf(formation), (Peers{1, 2, 3}));
+  EXPECT_EQ(PeersOf(formation), (PeerIds{1, 2, 3}));
   // One that does not join has no business there.
   NodeOptions member = Options();
   member.node_id = NodeId{4};

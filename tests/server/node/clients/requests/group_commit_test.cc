@@ -169,15 +169,16 @@ TEST(KeepAliveCollector, TheFirstIsDueAtOnceAndAFewAfterItWaitForCompany) {
   KeepAliveCollector keep_alives;
   const LocalTime now{100};
   keep_alives.OnTime(now);
-  EXPECT_EQ(keep_alives.due_at(), kNeverLocal);
+  EXPECT_EQ(keep_alives.NextWakeup(), kNeverLocal);
   ASSERT_TRUE(keep_alives.Add(OneOf(1), KeepAliveOf(1), kTimeLeftMs));
-  EXPECT_LE(keep_alives.due_at(), now);
+  EXPECT_LE(keep_alives.NextWakeup(), now);
   EXPECT_EQ(keep_alives.Take(100'000).command.sessions.size(), 1u);
-  EXPECT_EQ(keep_alives.due_at(), kNeverLocal);
+  EXPECT_EQ(keep_alives.NextWakeup(), kNeverLocal);
   for (uint64_t session = 1; session <= KeepAliveCollector::kBurst; ++session) {
     ASSERT_TRUE(keep_alives.Add(OneOf(session), KeepAliveOf(2), kTimeLeftMs));
     const bool has_company = session == KeepAliveCollector::kBurst;
-    ASSERT_EQ(keep_alives.due_at(), has_company ? now : AddMs(now, KeepAliveCollector::kPauseMs));
+    ASSERT_EQ(keep_alives.NextWakeup(),
+              has_company ? now : AddMs(now, KeepAliveCollector::kPauseMs));
   }
 }
 
@@ -224,7 +225,7 @@ TEST(KeepAliveCollector, WhatDoesNotFitIsDueAtOnce) {
   }
   keep_alives.OnTime(LocalTime{0});
   EXPECT_EQ(keep_alives.Take(100).command.sessions.size(), 4u);
-  EXPECT_EQ(keep_alives.due_at(), LocalTime{0});
+  EXPECT_EQ(keep_alives.NextWakeup(), LocalTime{0});
   ASSERT_TRUE(keep_alives.Add(OneOf(10), KeepAliveOf(2), kTimeLeftMs));
   const KeepAliveCollector::Taken rest = keep_alives.Take(100'000);
   EXPECT_EQ(rest.command.sessions.size(), 6u);

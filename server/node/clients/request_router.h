@@ -1,13 +1,15 @@
 // RequestRouter: a client's frame after the hello becomes a message, passes the gates, and goes to
-// the part of the node that answers it.
+// the handler that answers it.
 //
-// That is the one part which has a function `On(const RequestRef&, const Request&)` for this kind
-// of request; it may want the weight of the request as a third argument. A kind of request that
-// nobody answers, or more than one part, does not compile.
+// That is the one handler which has a function `On(const RequestRef&, const Request&)` for this
+// kind of request; it may want the weight of the request as a third argument. A kind of request
+// that no handler answers, or more than one, does not compile.
 //
 // Threading: pure value.
-#ifndef LOCKD_SERVER_NODE_REQUEST_ROUTER_H_
-#define LOCKD_SERVER_NODE_REQUEST_ROUTER_H_
+#ifndef LOCKD_SERVER_NODE_CLIENTS_REQUEST_ROUTER_H_
+#define LOCKD_SERVER_NODE_CLIENTS_REQUEST_ROUTER_H_
+
+#include <google/protobuf/descriptor.h>
 
 #include <algorithm>
 #include <cstddef>
@@ -16,6 +18,7 @@
 #include <type_traits>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
 #include "protocol/base/check.h"
 #include "protocol/base/ids.h"
 #include "protocol/frame.h"
@@ -28,41 +31,52 @@
 #include "server/node/clients/requests/command_requests.h"
 #include "server/node/clients/requests/keep_alive_collector.h"
 #include "server/node/context.h"
-#include "server/node/payload_scan.h"
 #include "server/node/types.h"
 
 namespace lockd::node {
 
-template <typename Part, typename Request>
-concept WeighsAndTakes = requires(Part& part, const RequestRef& request, const Request& wire) {
-  part.On(request, wire, size_t{});
+// A smaller payload cannot have too many fields.
+inline constexpr size_t kScannedPayloadBytesMin = 8 * 1'024;
+
+enum class PayloadScan : uint8_t { kParsable, kMalformed, kTooManyFields };
+
+// Finds requests that would be expensive to parse, without allocating memory. A frame has room for
+// 32,000 empty nested messages or unknown fields, and the parser allocates each of them. No valid
+// request comes close to that. The parser may still refuse a payload that is kParsable.
+[[nodiscard]] PayloadScan ScanPayload(absl::string_view payload,
+                                      const google::protobuf::Descriptor& type);
+
+template <typename Handler, typename Request>
+concept WeighsAndTakes = requires(Handler& handler, const RequestRef& request,
+                                  const Request& wire) {
+  handler.On(request, wire, size_t{});
 };
 
-template <typename Part, typename Request>
-concept Takes = WeighsAndTakes<Part, Request> ||
-    requires(Part& part, const RequestRef& request, const Request& wire) {
-  part.On(request, wire);
+template <typename Handler, typename Request>
+concept Takes = WeighsAndTakes<Handler, Request> ||
+    requires(Handler& handler, const RequestRef& request, const Request& wire) {
+  handler.On(request, wire);
 };
 
-template <typename... Parts>
 class RequestRouter {
  public:
   // All must outlive this.
   RequestRouter(const NodeContext& context, ClientLinks& links, QuotaGate& quota_gate, Gate& gate,
-                const KeepAliveCollector& keep_alives, Parts&... parts)
+                const KeepAliveCollector& keep_alives, CommandRequests& commands)
       : context_(context),
         links_(links),
         quota_gate_(quota_gate),
         gate_(gate),
         keep_alives_(keep_alives),
-        parts_(parts...) {}
+        commands_(commands) {}
 
-  // Its opcode is a request other than the hello.
-  void OnRequest(ConnectionId connection, const FrameView& frame) {
-    const bool is_known = VisitFrameKind(kClientRequests, frame.header.opcode,
-                                         [&]<typename Kind>(const Kind& /*kind*/) {
-                                           Handle<typename Kind::Request>(connection, frame);
-                                         });
+  // The frame is a request other than the hello. `handlers` is a tuple of references.
+  template <typename Handlers>
+  void OnRequest(ConnectionId connection, const FrameView& frame, const Handlers& handlers) {
+    const bool is_known = VisitFrameKind(
+        kClientRequests, frame.header.opcode, [&]<typename Kind>(const Kind& /*kind*/) {
+          Handle<typename Kind::Request>(connection, frame, handlers);
+        });
     LOCKD_CHECK(is_known, "opcode ", static_cast<int>(frame.header.opcode));
   }
 
@@ -80,18 +94,19 @@ class RequestRouter {
   static constexpr bool kIsKept =
       std::is_same_v<Request, pb::AcquireRequest> || std::is_same_v<Request, pb::ReleaseRequest>;
 
-  template <typename Request>
-  void Handle(ConnectionId connection, const FrameView& frame) {
+  template <typename Request, typename Handlers>
+  void Handle(ConnectionId connection, const FrameView& frame, const Handlers& handlers) {
     if constexpr (kIsKept<Request>) {
-      Handle(connection, frame, std::get<Request>(kept_));
+      Handle(connection, frame, std::get<Request>(kept_), handlers);
     } else {
       Request wire;
-      Handle(connection, frame, wire);
+      Handle(connection, frame, wire, handlers);
     }
   }
 
-  template <typename Request>
-  void Handle(ConnectionId connection, const FrameView& frame, Request& wire) {
+  template <typename Request, typename... Handlers>
+  void Handle(ConnectionId connection, const FrameView& frame, Request& wire,
+              const std::tuple<Handlers&...>& handlers) {
     if (frame.payload.size() >= kScannedPayloadBytesMin) [[unlikely]] {
       if (RefuseBeforeParsing(connection, frame, *Request::descriptor())) return;
     }
@@ -124,13 +139,12 @@ class RequestRouter {
     if (!quota_gate_.Admits(frame, request, wire)) return;
     if (!gate_.Admits(frame, &request, &wire)) {
       if constexpr (requires { wire.mutation(); }) {
-        std::get<CommandRequests&>(parts_).SubmitAcknowledgements(connection, wire.mutation());
+        commands_.SubmitAcknowledgements(connection, wire.mutation());
       }
       return;
     }
-    static_assert((Takes<Parts, Request> + ...) == 1);
-    std::apply([&](Parts&... parts) { (Offer(parts, request, wire, frame.payload.size()), ...); },
-               parts_);
+    static_assert((Takes<Handlers, Request> + ...) == 1);
+    (Offer(std::get<Handlers&>(handlers), request, wire, frame.payload.size()), ...);
   }
 
   void RefuseMalformed(ConnectionId connection, const FrameView& frame) {
@@ -230,12 +244,13 @@ class RequestRouter {
     return false;
   }
 
-  template <typename Part, typename Request>
-  static void Offer(Part& part, const RequestRef& request, const Request& wire, size_t bytes) {
-    if constexpr (WeighsAndTakes<Part, Request>) {
-      part.On(request, wire, bytes);
-    } else if constexpr (Takes<Part, Request>) {
-      part.On(request, wire);
+  template <typename Handler, typename Request>
+  static void Offer(Handler& handler, const RequestRef& request, const Request& wire,
+                    size_t bytes) {
+    if constexpr (WeighsAndTakes<Handler, Request>) {
+      handler.On(request, wire, bytes);
+    } else if constexpr (Takes<Handler, Request>) {
+      handler.On(request, wire);
     }
   }
 
@@ -244,10 +259,10 @@ class RequestRouter {
   QuotaGate& quota_gate_;
   Gate& gate_;
   const KeepAliveCollector& keep_alives_;
-  const std::tuple<Parts&...> parts_;
+  CommandRequests& commands_;
   Kept kept_;
 };
 
 }  // namespace lockd::node
 
-#endif  // LOCKD_SERVER_NODE_REQUEST_ROUTER_H_
+#endif  // LOCKD_SERVER_NODE_CLIENTS_REQUEST_ROUTER_H_

@@ -1,4 +1,4 @@
-#include "server/node/payload_scan.h"
+#include "server/node/clients/request_router.h"
 
 #include <google/protobuf/io/coded_stream.h>
 
