@@ -192,6 +192,8 @@ class Bench {
   void OnSnapshot(const absl::StatusOr<SnapshotRecord>& snapshot);
   void EndMeasurement();
   void Close();
+  void Abort();
+  void Exit() { context_.stop(); }
   void Report();
   // Steps of `timer_`; replaces the one before.
   void At(Clock::time_point time, void (Bench::*step)());
@@ -275,7 +277,7 @@ void Bench::OnSignal() {
     case Phase::kOpening:
     case Phase::kHolding:
       std::cerr << "lockbench: interrupted before the load started\n";
-      context_.stop();
+      Abort();
       return;
     case Phase::kWarmingUp:
       BeginMeasurement();
@@ -300,12 +302,19 @@ bool Bench::Failed(const absl::Status& status) {
   if (absl::IsPermissionDenied(status)) exit_status_ = kExitRefused;
   std::cerr << "lockbench: " << EscapeName(status.message()) << " (endpoints "
             << absl::StrJoin(arguments_.client.endpoints, ",") << ")\n";
-  context_.stop();
   return true;
 }
 
+// Gives back the locks that the preparation has taken, and exits without a report.
+void Bench::Abort() {
+  phase_ = Phase::kDone;
+  At(Clock::now() + kCloseTimeout, &Bench::Exit);
+  load_->Stop([this] { held_.Close([this] { Exit(); }); });
+}
+
 void Bench::OnOpened(const absl::Status& status) {
-  if (Failed(status)) return;
+  if (phase_ == Phase::kDone) return;
+  if (Failed(status)) return Abort();
   phase_ = Phase::kHolding;
   At(Clock::now() + seconds(1), &Bench::ShowHeld);
   held_.Acquire([this](const absl::Status& held) { OnHeld(held); });
@@ -318,7 +327,8 @@ void Bench::ShowHeld() {
 }
 
 void Bench::OnHeld(const absl::Status& status) {
-  if (Failed(status)) return;
+  if (phase_ == Phase::kDone) return;
+  if (Failed(status)) return Abort();
   phase_ = Phase::kWarmingUp;
   load_->Start();
   At(Clock::now() + arguments_.warmup, &Bench::BeginMeasurement);

@@ -219,6 +219,16 @@ TEST_F(Workloads, AnIdleHolderThatLosesItsLockFailsTheRun) {
   EXPECT_EQ(bench.Await(), 3);
 }
 
+TEST_F(Workloads, AnInterruptedPreparationLeavesNoLocks) {
+  Process bench =
+      StartBench(cluster_, {"--workload", "idle", "--connections", "50", "--seconds", "600"});
+  BlockingClient client(cluster_.client_options());
+  ASSERT_TRUE(Eventually([&] { return !client.ListLocks("").value().empty(); }));
+  bench.Signal(SIGINT);
+  bench.Await();
+  EXPECT_EQ(client.ListLocks("").value().size(), 0u);
+}
+
 TEST_F(Workloads, AWrongAddressOfTheApiFailsAtTheStart) {
   Process bench = StartBench(cluster_, {"--api", absl::StrCat(api_, ",", cluster_.endpoint(0))});
   EXPECT_EQ(bench.Await(), 3);

@@ -41,6 +41,7 @@ void HeldLocks::OpenNext() {
   options.ttl = kHolderTtl;
   options.grace = kHolderGrace;
   client_.OpenSession(options, [this](absl::StatusOr<Session> session) {
+    if (!acquired_) return;
     if (!session.ok()) {
       Finish(session.status());
       return;
@@ -76,6 +77,7 @@ void HeldLocks::OnAcquired(AcquireResult result) {
 }
 
 void HeldLocks::Close(absl::AnyInvocable<void()> done) {
+  acquired_ = nullptr;
   CloseAll(sessions_, std::move(done));
 }
 

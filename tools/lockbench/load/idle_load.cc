@@ -20,6 +20,7 @@ void IdleLoad::Open(absl::AnyInvocable<void(absl::Status)> done) {
 void IdleLoad::OpenFrom(uint64_t key) {
   const SessionOptions options{.owner_id = "lockbench"};
   client_.OpenSession(options, [this, key](absl::StatusOr<Session> session) {
+    if (!opened_) return;
     if (!session.ok()) return Finish(session.status());
     sessions_.push_back(*std::move(session));
     sessions_.back().Acquire(LockName(prefix_, key), AcquireOptions{},
@@ -47,6 +48,8 @@ void IdleLoad::Finish(const absl::Status& status) {
 }
 
 void IdleLoad::Stop(absl::AnyInvocable<void()> done) {
+  opened_ = nullptr;
+  timer_.cancel();
   CloseAll(sessions_, std::move(done));
 }
 

@@ -24,7 +24,7 @@ class Load {
   virtual void Open(absl::AnyInvocable<void(absl::Status)> done) = 0;
   virtual void Start() = 0;
   // Stops starting new cycles and closes the sessions, which ends the requests in flight. Calls
-  // `done` when the sessions are closed.
+  // `done` when the sessions are closed. It may also be called before Start.
   virtual void Stop(absl::AnyInvocable<void()> done) = 0;
 
   // Restarts the schedule at `now`, so that the measurement does not inherit the backlog of the

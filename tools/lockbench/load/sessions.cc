@@ -76,7 +76,9 @@ void Sessions::Close(absl::AnyInvocable<void()> done) {
   rest_timer_.cancel();
   std::vector<Session> sessions;
   sessions.reserve(connections_.size());
-  for (const Connection& connection : connections_) sessions.push_back(connection.session);
+  for (const Connection& connection : connections_) {
+    if (connection.session) sessions.push_back(connection.session);
+  }
   CloseAll(sessions, std::move(done));
 }
 
