@@ -91,6 +91,11 @@ class OpenTest(LockctlTest):
         self.start("lock", "a", relay.flag, "--", "true").exits(123).expect("may still be granted")
         self.assertTrue(relay.deliver())
 
+    def test_the_report_of_a_lease_names_the_time_of_an_unconfirmed_grant(self) -> None:
+        relay = DelayingRelay(self)
+        relay.drops_other_opens = True
+        self.start("acquire", "a", relay.flag, "--ttl=15m", "--lease-file=lease").exits(123).expect("for up to 10s")
+
     def test_a_grant_whose_reply_is_lost_is_found_again(self) -> None:
         relay = Relay(self, wire.OPEN, is_executed=True)
         self.start("lock", "a", relay.flag, "--timeout=30s", "--try", "--", "true").exits(0)

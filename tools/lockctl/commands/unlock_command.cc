@@ -29,8 +29,9 @@ constexpr char kUnlockAbout[] =
     "  lockctl unlock nightly-report --reason 'stuck since Monday'\n"
     "  lockctl unlock catalogue --token 4711   revoke one of several holds\n\n"
     "The lock is released when the holder confirms the loss, or after the TTL of its session if it "
-    "does not reply. `lockctl lock` kills its command first. The C++ library confirms at once, "
-    "even if the program is still working. The leader logs the operator, the lock and the reason.";
+    "does not reply. `lockctl lock` kills its command first. Some C and C++ calls confirm at "
+    "once, even if the program is still working. The leader logs the operator, the lock and the "
+    "reason.";
 constexpr char kUnlockStatuses[] =
     "Exit status:\n"
     "  0  success\n"

@@ -312,7 +312,7 @@ void AcquireRun::ExitUnconfirmed(int exit_status) {
     PrintUnconfirmedRelease(lock_);
     return Exit(exit_status);
   }
-  PrintUnconfirmedWithdrawal(lock_);
+  PrintUnconfirmedWithdrawal(lock_, acquirer_.unconfirmed_ttl());
   Exit(exit_status == lock_.conflict_exit_status ? kExitFailure : exit_status);
 }
 

@@ -108,7 +108,7 @@ void Acquirer::Wait() {
   // continue behind it in a new session.
   const bool expires_soon = lock_.acquire.at_least.count() == 0 &&
                             lock_.acquire.lock_delay.count() == 0 &&
-                            (confirm_within_.count() > 0 || lock_.session.ttl <= kConfirmWithin);
+                            unconfirmed_ttl() <= kConfirmWithin;
   if (expires_soon && (!waits_since_.has_value() || lock_.acquire.wait == kTry)) {
     terms.on_early_request = [this] { has_requested_early_ = true; };
   }
@@ -152,7 +152,7 @@ void Acquirer::OnRequest(const Session& session) {
 
 void Acquirer::OnWaited(internal::WaitResult result) {
   is_request_pending_ = has_requested_early_ = false;
-  if (result.may_be_granted) PrintUnconfirmedWithdrawal(lock_);
+  if (result.may_be_granted) PrintUnconfirmedWithdrawal(lock_, unconfirmed_ttl());
   cluster_id_ = result.cluster;
   hold_.lock = std::move(result.acquired.lock);
   hold_.granted_at = BootClock::now();

@@ -41,6 +41,10 @@ class Acquirer {
   // `done` runs when the request has been withdrawn.
   [[nodiscard]] std::optional<int> Cancel(int signal);
   [[nodiscard]] bool is_cancelling() const { return cancelled_by_ != 0; }
+  // Returns for how long a grant blocks the lock if lockctl never learns of it.
+  [[nodiscard]] std::chrono::milliseconds unconfirmed_ttl() const {
+    return confirm_within_.count() > 0 ? confirm_within_ : lock_.session.ttl;
+  }
 
  private:
   void MakeSource();

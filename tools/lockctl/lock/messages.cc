@@ -29,11 +29,11 @@ void PrintUnconfirmedRelease(const LockArguments& lock) {
                             FormatDurationMs(lock.session.ttl.count()), " at the latest"));
 }
 
-void PrintUnconfirmedWithdrawal(const LockArguments& lock) {
+void PrintUnconfirmedWithdrawal(const LockArguments& lock, std::chrono::milliseconds ttl) {
   PrintMessage(absl::StrCat(
       "warning: the cluster has not confirmed the withdrawal, so the request for ",
       ShownNames(lock.claims), " may still be granted, and then blocks the lock for up to ",
-      FormatDurationMs(lock.session.ttl.count()), "; lockctl unlock --now ends such a hold"));
+      FormatDurationMs(ttl.count()), "; lockctl unlock --now ends such a hold"));
 }
 
 void PrintUnmarked(const LockArguments& lock, const std::string& why) {

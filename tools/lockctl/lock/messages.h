@@ -4,6 +4,7 @@
 #ifndef LOCKD_TOOLS_LOCKCTL_LOCK_MESSAGES_H_
 #define LOCKD_TOOLS_LOCKCTL_LOCK_MESSAGES_H_
 
+#include <chrono>
 #include <string>
 #include <vector>
 
@@ -21,7 +22,7 @@ void PrintMessage(const std::string& message);
 // a job is alive.
 void PrintWithoutWaiting(const std::string& message);
 void PrintUnconfirmedRelease(const LockArguments& lock);
-void PrintUnconfirmedWithdrawal(const LockArguments& lock);
+void PrintUnconfirmedWithdrawal(const LockArguments& lock, std::chrono::milliseconds ttl);
 void PrintUnmarked(const LockArguments& lock, const std::string& why);
 // Returns true with --verbose, and at a terminal unless --quiet or --json is given.
 [[nodiscard]] bool ReportsProgress(const Arguments& arguments, const LockArguments& lock);
