@@ -4,14 +4,14 @@
 # End-to-end tests mostly wait, and leave the processors idle. A stage can therefore have a function prepare_STAGE for work
 # that only computes. After the first stage, these functions run in the background at idle priority. Each stage waits for
 # its own.
-stages=(packages run test build extra costs go java http languages faults once fencing mutants simulation model lint asan fuzz)
+stages=(packages run test build extra costs go java http languages faults once fencing site mutants simulation model lint asan fuzz)
 
 # These tests run only in the jobs `long` and `searches`.
 long_tests='^embedding_test/|\.Slow(FourHundredDays|EveryKindOfFaultIsInjected|NoCrashOfAllNodes)'
 
 stage_packages() {
   local group
-  for group in ci go java http fencing; do tools/install_packages "$group"; done
+  for group in ci go java http fencing site; do tools/install_packages "$group"; done
   tools/dev/npm_install
 }
 
@@ -69,6 +69,9 @@ stage_fencing() {
   build_preset release example_fenced_file example_fenced_postgres
   python_test tests/fencing/page_test.py
 }
+
+# The manual's site, with all its links.
+stage_site() { /usr/bin/python3 -B tests/docs/site_test.py; }
 
 # Bugs put back into the product, one at a time: random simulation finds each.
 stage_mutants() { grep -v '^#' tests/sim/mutants/quick.txt | xargs -n 1 -P "$cores" build/release/bin/sim_mutants --mutation; }

@@ -1,0 +1,87 @@
+# The manual as a site. `tools/install_packages site && mkdocs build --strict` writes it to build/site.
+site_name: lockd
+site_description: A distributed lock service with fencing tokens
+site_url: !ENV [SITE_URL, ""]
+repo_url: !ENV [REPO_URL, ""]
+edit_uri: ""
+site_dir: build/site
+use_directory_urls: false # so that the pages also work from a folder
+hooks: [tools/site/hooks.py]
+
+theme:
+  name: material
+  font: false # The site loads nothing from other hosts.
+  icon: {logo: material/lock}
+  favicon: site/icon.svg
+  palette: {primary: blue grey, accent: blue}
+  features: [navigation.tabs, navigation.top, search.highlight]
+extra_css: [site/manual.css]
+
+markdown_extensions:
+  - tables
+  - sane_lists
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc: {permalink: true}
+
+nav:
+  - Home: README.md
+  - Using lockd:
+      - Installing: install.md
+      - tutorial.md
+      - concepts.md
+      - lockctl: lockctl.md
+      - scheduled-jobs.md
+      - recipes.md
+      - fencing.md
+      - Comparison: comparison.md
+      - Migrating: migrating.md
+      - glossary.md
+  - Clients:
+      - Rules of all clients: clients.md
+      - C: c.md
+      - C++: cpp.md
+      - Go: go.md
+      - Java: java.md
+      - Node.js: javascript.md
+      - Python: python.md
+      - HTTP: http.md
+  - Operations:
+      - operations/deployment.md
+      - operations/certificates.md
+      - operations/monitoring.md
+      - operations/backups.md
+      - operations/members.md
+      - operations/upgrades.md
+      - operations/troubleshooting.md
+      - Further topics:
+          - operations/security.md
+          - operations/quotas.md
+          - operations/sizing.md
+          - operations/web-ui.md
+          - operations/several-clusters.md
+  - Reference:
+      - reference/lockd.md
+      - reference/lockctl.md
+      - reference/lockbench.md
+      - reference/variables.md
+      - reference/exit-statuses.md
+      - reference/metrics.md
+      - reference/limits.md
+      - reference/cpp-api.md
+      - C++ classes and headers: cpp-reference/files.html
+      - reference/protocol.md
+      - reference/figures.md
+      - Changelog: CHANGELOG.md
+  - Development:
+      - Contributing: CONTRIBUTING.md
+      - internals/architecture.md
+      - internals/raft.md
+      - internals/storage.md
+      - internals/state.md
+      - internals/costs.md
+      - internals/simulator.md
+      - internals/model.md
+      - internals/conformance.md
+      - internals/benchmarking.md
+      - Reporting a vulnerability: SECURITY.md

@@ -1,0 +1,13 @@
+<doxygenlayout version="1.0">
+  <navindex>
+    <tab type="user" url="../reference/cpp-api.html" title="Manual"/>
+    <tab type="filelist" title="Headers" intro="The comment at the top of each header introduces its classes."/>
+    <tab type="classlist" title="Classes"/>
+    <tab type="namespacelist" title="Namespaces"/>
+  </navindex>
+  <file>
+    <detaileddescription title="Overview"/>
+    <memberdecl><classes/><defines/><typedefs/><enums/><functions/><variables/></memberdecl>
+    <memberdef><defines/><typedefs/><enums/><functions/><variables/></memberdef>
+  </file>
+</doxygenlayout>
