@@ -9,7 +9,6 @@ The words after the opening fence of a block say what the test does with it. Git
     LANGUAGE file=NAME       The block is saved as an executable file, which a later command must name.
     python run, sh run       The block runs as a program, and must exit with status 0.
     crontab                  Each command must also occur in a console block of the same example.
-    mermaid                  A picture.
     LANGUAGE skip="REASON"   The block is not run, and the test prints the reason.
 
 Any other block is an error. The exception is README.md, where only blocks marked `run` or `file=NAME` are examples, as
@@ -84,7 +83,7 @@ class Example:
         elif language == "crontab":
             self.cron_commands += [line.split(None, 5)[5].replace("\\%", "%") for line in lines
                                    if not re.match(r"\w+=|#|$", line)]
-        elif language != "mermaid":
+        else:
             raise ValueError(f"{place}: the test cannot run this block; mark it as tests/docs/pages.py describes")
 
     def _add_transcript(self, terminal: str, lines: list[str], start: int) -> None:
