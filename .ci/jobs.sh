@@ -159,7 +159,7 @@ job_balancer() {
   random_faults --each=20 --holders=16 --route=balancer --route=balancer-only
 }
 
-# Prints the pause that each failure causes, for docs/operations/sizing.md.
+# Prints the pause that each failure causes, for docs/reference/operations.md.
 job_pauses() {
   build_adapters
   random_faults --each=5 --pauses --route=direct --route=balancer

@@ -18,6 +18,7 @@ from machines import Machine, enter_namespaces
 from nodes import TIMEOUT, eventually
 
 PAGES = Path(__file__).resolve().parents[2] / "docs/operations"
+REFERENCE_PAGES = [PAGES.parent / f"reference/{name}.md" for name in ("containers", "older-upgrades", "operations")]
 NEEDS_OTHER_TOOLS = re.compile(r"\b(docker|kubectl|cpack)\b|svc\.cluster\.local")
 # Each command line and each edit of a file counts once for every machine that it concerns.
 STEPS_MAX = {"set_up": 18, "set_policy": 2, "monitor": 3, "back_up_daily": 5, "renew": 5, "lose_a_node": 5, "restore": 11}
@@ -61,7 +62,7 @@ def query(expression):
 
 class Operator(unittest.TestCase):
     def setUp(self):
-        self.blocks = {page.stem: read_blocks(page) for page in PAGES.glob("*.md")
+        self.blocks = {page.stem: read_blocks(page) for page in [*PAGES.glob("*.md"), *REFERENCE_PAGES]
                        if page.stem != "several-clusters"}  # tests/e2e/move_prefix_test.py follows that page.
         self.not_run = {text for blocks in self.blocks.values() for language, text in blocks
                         if language == "sh" and not NEEDS_OTHER_TOOLS.search(text)}
@@ -236,7 +237,7 @@ class Operator(unittest.TestCase):
         for machine in (laptop, self.nodes[4]):
             self.paste("deployment", "apt install ./lockd", machine)
         stop = "kill $(jobs -p); wait"
-        laptop.run(self.block("deployment", "for n in 1 2 3") +
+        laptop.run(self.block("operations", "for n in 1 2 3") +
                    f"until lockctl health --endpoints 127.0.0.1:7510; do sleep 0.1; done; {stop}")
         create, start, status = self.block("certificates", "--hosts localhost").splitlines()
         self.assertIn("leader", laptop.run(f"{create}\n{start} &\nuntil {status} | grep leader; do sleep 0.1; done; {stop}"))
@@ -255,13 +256,13 @@ class Operator(unittest.TestCase):
         self.nodes[1].run("LOCKD_CERTIFICATE=admin.crt " + self.block("deployment", "--check-config"))
         self.assertIn("healthy", self.paste("monitoring", "lockctl health"))
         self.assertIn('"serving":true', self.paste("monitoring", "7422/health"))
-        self.assertIn("billing/7", self.paste("monitoring", "Authorization: Bearer"))
+        self.assertIn("billing/7", self.paste("web-ui", "Authorization: Bearer"))
         self.desk.run("lockctl once report --period today --keep 72h -- true")
         self.assertRegex(self.paste("monitoring", "lockctl jobs"), "report +done +today")
         self.assertIn("billing-1", self.desk.run(billing + self.block("quotas", "lockctl whoami")))
         self.assertIn("billing-1", self.paste("quotas", "lockctl usage"))
         self.assertIn("sessions_max", self.paste("sizing", "settings set"))
-        self.paste("upgrades", "modern_principals=1")
+        self.paste("older-upgrades", "modern_principals=1")
         lock, search = self.block("security", "--trace-id").splitlines()
         self.desk.run(lock)
         self.wait_for(search, self.leader())
@@ -333,7 +334,7 @@ class Operator(unittest.TestCase):
         self.wait_for_voters(3)
 
     def replace_the_ca(self):
-        self.desk.run(self.block("certificates", "both.crt").replace("10.0.0.3", "10.0.0.3,10.0.0.4"))
+        self.desk.run(self.block("operations", "both.crt").replace("10.0.0.3", "10.0.0.3,10.0.0.4"))
         self.install(["both.crt", "both.crl"], ["authority.crt", "authority.crl"])
         self.desk.run("cp both.crt tls/authority.crt")
         self.install(["tls2/node.crt", "tls2/node.key"], ["node.crt", "node.key"])

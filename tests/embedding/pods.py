@@ -1,4 +1,4 @@
-"""Runs the pods of the Kubernetes manifests, as docs/operations/deployment.md describes them.
+"""Runs the pods of the Kubernetes manifests, as docs/reference/containers.md describes them.
 
 Each pod has its own network namespace, a new address at each start, a hosts file, a read-only root and its volumes.
 This script acts as the kubelet, the cluster's DNS and cert-manager. The arguments are the image directory, the

@@ -1,5 +1,5 @@
 # Turns on TLS for lockd.yaml, with certificates from cert-manager. Replace NAMESPACE, and apply this file first.
-# See "Kubernetes" in docs/operations/deployment.md.
+# See "Kubernetes" in docs/reference/containers.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,4 +1,4 @@
-# A cluster of three lockd nodes. See "Kubernetes" in docs/operations/deployment.md.
+# A cluster of three lockd nodes. See "Kubernetes" in docs/reference/containers.md.
 # For TLS, apply lockd-tls.yaml first.
 apiVersion: v1
 kind: ConfigMap
