@@ -68,6 +68,9 @@ nav:
       - reference/exit-statuses.md
       - reference/metrics.md
       - reference/limits.md
+      - reference/operations.md
+      - reference/containers.md
+      - reference/older-upgrades.md
       - reference/cpp-api.md
       - C++ classes and headers: cpp-reference/files.html
       - reference/protocol.md
