@@ -1,31 +1,29 @@
 #!/usr/bin/env bash
-# usage: client/java/build.sh [--test | --full]
+# usage: client/java/build.sh [--docs | --test | --full]
 # Builds the Java client without a network, from Debian's packages (tools/install_packages java), into build/java:
-#   lockd-client.jar  the library, which needs protobuf-java
+#   lockd-client.jar  the library
 #   tools.jar         the conformance adapter, the replica of tests/once and the benchmark
-# A copy of this folder builds only the library, into its own build/java.
-# --test also builds the Javadoc, and runs the tests and the quick conformance scenarios. --full runs all scenarios,
-# and installs the client in empty projects, which needs `tools/install_packages maven`.
+# A copy of this folder builds only the library, into its own build/java, and needs only a JDK.
+# --docs adds lockd-client-sources.jar and lockd-client-javadoc.jar. --test also runs the tests and the quick conformance
+# scenarios. --full runs all scenarios, and installs the client in empty projects, which needs `tools/install_packages maven`.
 # The tests use lockd and lockctl in LOCKD_BIN, by default build/release/bin.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 here=$PWD
 
 mode=${1:-}
-if [[ $# -gt 1 || ! $mode =~ ^(--test|--full|)$ ]]; then
-  echo "usage: client/java/build.sh [--test | --full]" >&2
+if [[ $# -gt 1 || ! $mode =~ ^(--docs|--test|--full|)$ ]]; then
+  echo "usage: client/java/build.sh [--docs | --test | --full]" >&2
   exit 2
 fi
-protobuf=/usr/share/java/protobuf.jar
-junit=/usr/share/java/junit4.jar
 if [[ $here -ef ../../client/java && -d ../../tests/conformance ]]; then
   cd ../..
 elif [[ $mode ]]; then
   echo "build.sh: $mode needs a checkout of lockd" >&2
   exit 2
 fi
-if ! command -v javac >/dev/null || [[ ! -f $protobuf || ($mode && ! -f $junit) ]]; then
-  echo "build.sh: the JDK, $protobuf or $junit is missing; run tools/install_packages java, or build with Maven" >&2
+if ! command -v javac >/dev/null; then
+  echo "build.sh: javac is missing; install a JDK, or run tools/install_packages java" >&2
   exit 1
 fi
 
@@ -35,22 +33,35 @@ short=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC) # Short-lived JVMs need half th
 compile() {
   javac "${short[@]/#/-J}" --release 17 -encoding UTF-8 -Xlint:all,-path -Werror -d "$out/$1" -cp "$2" "${@:3}"
 }
+# pack JAR FOLDER MANIFEST-LINE...
+pack() {
+  jar "${short[@]/#/-J}" --create --file "$out/$1.jar" --manifest <(printf '%s\n' "${@:3}") -C "$2" . -C "$out" META-INF
+}
 
 rm -rf "$out"
-mkdir -p "$out"
+install -D -m 644 -t "$out/META-INF" "$here"/{LICENSE,README.md}
+version="Implementation-Version: $(sed -n 's|^  <version>\(.*\)</version>$|\1|p' "$here/pom.xml")"
 sources=("$here"/src/main/java/lockd/*.java)
-compile classes "$protobuf" -Xdoclint:all/protected "${sources[@]}"
-jar "${short[@]/#/-J}" --create --file "$out/lockd-client.jar" \
-  --manifest <(echo "Automatic-Module-Name: lockd") -C "$out/classes" .
+compile classes "$out/classes" -Xdoclint:all/protected "${sources[@]}"
+pack lockd-client "$out/classes" "$version" "Automatic-Module-Name: lockd"
 [[ $PWD != "$here" ]] || exit 0
 compile tools "$out/lockd-client.jar" client/java/benchmarks/*.java tests/conformance/adapters/*.java tests/once/*.java
-jar "${short[@]/#/-J}" --create --file "$out/tools.jar" \
-  --manifest <(echo "Class-Path: lockd-client.jar $protobuf") -C "$out/tools" .
+pack tools "$out/tools" "Class-Path: lockd-client.jar"
 [[ $mode ]] || exit 0
 
+javadoc "${short[@]/#/-J}" -quiet -Werror -notimestamp -encoding UTF-8 -d "$out/javadoc" "${sources[@]}"
+pack lockd-client-javadoc "$out/javadoc" "$version"
+pack lockd-client-sources "$here/src/main/java" "$version"
+[[ $mode != --docs ]] || exit 0
+
+protobuf=/usr/share/java/protobuf.jar
+junit=/usr/share/java/junit4.jar
+if [[ ! -f $protobuf || ! -f $junit ]]; then
+  echo "build.sh: $protobuf or $junit is missing; run tools/install_packages java" >&2
+  exit 1
+fi
 LOCKD_BIN=$(realpath "${LOCKD_BIN:-build/release/bin}")
 export LOCKD_BIN PYTHONDONTWRITEBYTECODE=1
-javadoc "${short[@]/#/-J}" -quiet -Werror -encoding UTF-8 -d "$out/javadoc" -cp "$protobuf" "${sources[@]}"
 
 # The programs of earlier releases run elsewhere. Here they are only checked for warnings.
 find tests/client/compat -name '*.java' | while read -r program; do compile compat "$out/lockd-client.jar" "$program"; done

@@ -8,6 +8,12 @@
   <version>0.5.0</version>
   <name>lockd client</name>
   <description>Distributed locks with fencing tokens</description>
+  <licenses>
+    <license>
+      <name>Apache-2.0</name>
+      <url>https://www.apache.org/licenses/LICENSE-2.0.txt</url>
+    </license>
+  </licenses>
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
@@ -18,6 +24,7 @@
   </properties>
 
   <dependencies>
+    <!-- Only the tests use it, so you can exclude it. Programs written for 0.4.0 and earlier may get it from here. -->
     <dependency>
       <groupId>com.google.protobuf</groupId>
       <artifactId>protobuf-java</artifactId>
@@ -32,6 +39,16 @@
   </dependencies>
 
   <build>
+    <resources>
+      <resource>
+        <directory>.</directory>
+        <includes>
+          <include>LICENSE</include>
+          <include>README.md</include>
+        </includes>
+        <targetPath>META-INF</targetPath>
+      </resource>
+    </resources>
     <plugins>
       <plugin>
         <artifactId>maven-resources-plugin</artifactId>
@@ -58,6 +75,7 @@
           <archive>
             <manifestEntries>
               <Automatic-Module-Name>lockd</Automatic-Module-Name>
+              <Implementation-Version>${project.version}</Implementation-Version>
             </manifestEntries>
           </archive>
         </configuration>

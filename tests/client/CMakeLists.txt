@@ -99,7 +99,7 @@ if(NOT LOCKD_SANITIZE)  # other tests take these ways through the programs, too
   set(needs_javascript node)
   set(needs_c cc readelf)
   set(needs_go go /usr/share/gocode/src/google.golang.org/protobuf)
-  set(needs_java javac /usr/share/java/protobuf.jar)
+  set(needs_java javac)
   foreach(table http javascript lockctl lockd python security)
     lockd_compat_test(compat_tables e2e-extra 60d6f0d/${table} ${needs_${table}})
   endforeach()

@@ -36,7 +36,7 @@ EOF
     (cd "$out" && go build -o client .)
     ;;
   java.txt)
-    export CLASSPATH=$out:/usr/share/java/protobuf.jar
+    export CLASSPATH=$out
     short=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC) # Short-lived JVMs need half the CPU time with these flags.
     javac "${short[@]/#/-J}" --release 17 -encoding UTF-8 -d "$out" "$root"/client/java/src/main/java/lockd/*.java "$release/Client.java"
     printf '#!/bin/sh\nexec java %s Client "$@"\n' "${short[*]}" >"$out/client"

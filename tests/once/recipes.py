@@ -17,7 +17,7 @@ replace github.com/robfig/cron/v3 => /usr/share/gocode/src/github.com/robfig/cro
 JAVA_IMPORTS = """import java.time.*; import java.time.format.*; import java.util.*; import lockd.*; import org.quartz.*;
 import org.springframework.scheduling.annotation.*;
 """
-JARS = ("protobuf", "quartz2", "slf4j-api", "slf4j-nop", "commons-logging", "aopalliance",
+JARS = ("quartz2", "slf4j-api", "slf4j-nop", "commons-logging", "aopalliance",
         *(f"spring3-{name}" for name in ("aop", "beans", "context", "core")))
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp",
         ":".join([f"{ROOT}/build/java/lockd-client.jar", *(f"/usr/share/java/{name}.jar" for name in JARS)])]

@@ -13,7 +13,6 @@ import nodes
 
 ROOT = Path(__file__).resolve().parents[3]
 MANUAL = (ROOT / "docs/java.md").read_text()
-PROTOBUF = "/usr/share/java/protobuf.jar"
 SHORT = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 # It neither closes its client nor releases its last lock, so the JVM exits only if all threads are daemons.
 EXAMPLES = """
@@ -88,22 +87,12 @@ class Programs(ProgramTest):
 
         self.run_program("javac", *(f"-J{flag}" for flag in SHORT), "-Xlint:all", "-Werror", "-cp", "lockd-client.jar",
                          "Invoices.java", "Examples.java", cwd=folder)
-        java = ["java", *SHORT, "-cp", f".:lockd-client.jar:{PROTOBUF}"]
+        java = ["java", *SHORT, "-cp", ".:lockd-client.jar"]
         environment = {**os.environ, "LOCKD_ENDPOINTS": cluster.endpoints[0], **cluster.identity("admin")}
         self.assertRegex(self.run_program(*java, "Invoices", cwd=folder, env=environment), r"^locked with token \d{15,}\n$")
         outputs = self.run_program(*java, "Examples", cwd=folder, env=environment).split("----\n")[:-1]
         self.assertEqual(["wrote with token" in output for output in outputs], [True] * len(fragments))
         self.assertIn("the leader is 10.0.0.1:5432", "".join(outputs))
-
-    def test_build_reports_that_protobuf_is_missing(self):
-        program = Path(self.enterContext(tempfile.TemporaryDirectory())) / "Build.java"
-        program.write_text("""class Build {
-          public static void main(String[] args) { lockd.LockdClient.builder().endpoints("127.0.0.1:1").build(); }
-        }""")
-        done = subprocess.run(["java", *SHORT, "-cp", ROOT / "build/java/lockd-client.jar", program],
-                              capture_output=True, text=True, timeout=4 * nodes.TIMEOUT)
-        self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stderr, "IllegalStateException: .*protobuf-java: add its jar to the class path")
 
     def test_the_benchmark_reports_a_rate(self):
         cluster = nodes.Cluster(self, 1)
@@ -115,10 +104,20 @@ class Programs(ProgramTest):
             self.assertAlmostEqual(result["cycles_per_s"] * result["seconds"], result["cycles"],
                                    delta=1 + result["cycles"] / 100)
 
-    def test_the_version_is_that_of_the_project(self):
-        version = re.search(r"project\(lockd VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
-        for text in (MANUAL, (ROOT / "client/java/pom.xml").read_text()):
-            self.assertEqual(re.search(r"lockd-client</artifactId>\s*<version>(.*?)<", text)[1], version)
+
+class NewestJdk(ProgramTest):
+    """The job `java` installs it."""
+
+    def test_the_example_of_the_readme_prints_no_warning(self):
+        program = Path(self.enterContext(tempfile.TemporaryDirectory())) / "Invoices.java"
+        program.write_text(re.search(r"(?s)```java\n(.*?)```", (ROOT / "client/java/README.md").read_text())[1])
+        cluster = nodes.SecureCluster(self, 1)
+        environment = {**os.environ, "LOCKD_ENDPOINTS": cluster.endpoints[0], **cluster.identity("admin")}
+        # Maven puts protobuf-java on the class path.
+        java = [ROOT / "build/newest-jdk/bin/java", *SHORT, "-cp", f"{ROOT}/build/java/lockd-client.jar:/usr/share/java/protobuf.jar"]
+        for flags in ([], ["--sun-misc-unsafe-memory-access=deny"]):
+            with self.subTest(flags):
+                self.assertIn("locked with token", self.run_program(*java, *flags, program, env=environment))
 
 
 class Packages(ProgramTest):
@@ -128,8 +127,7 @@ class Packages(ProgramTest):
         jar = "vendor/build/java/lockd-client.jar"
         self.run_program("javac", "-cp", jar, "-d", ".", "src/main/java/Invoices.java", cwd=folder)
         (folder / "lib").mkdir()
-        for library in (folder / jar, PROTOBUF):
-            shutil.copy(library, folder / "lib")
+        shutil.copy(folder / jar, folder / "lib")
         self.run_program("jar", "--create", "--file=lib/invoices.jar", "Invoices.class", cwd=folder)
         link, run = re.search(r"(?s)```sh\n(jlink .*?)```", MANUAL)[1].splitlines()
         self.run_program("sh", "-c", link, cwd=folder)
@@ -151,7 +149,8 @@ class Packages(ProgramTest):
         for goal in (["-f", "vendor", "install"], ["compile"]):
             subprocess.run(maven + goal, cwd=folder, env={**os.environ, "MAVEN_OPTS": " ".join(SHORT)}, check=True)
         [jar] = folder.glob("repository/lockd/lockd-client/*/*.jar")
-        self.assert_locks(folder, "java", *SHORT, "-cp", f"target/classes:{jar}:{PROTOBUF}", "Invoices")
+        self.assertIn("META-INF/LICENSE", self.run_program("jar", "--list", "--file", jar))
+        self.assert_locks(folder, "java", *SHORT, "-cp", f"target/classes:{jar}", "Invoices")
 
     def new_project(self):
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))

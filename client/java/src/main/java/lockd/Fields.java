@@ -1,21 +1,32 @@
 package lockd;
 
-import com.google.protobuf.ByteString;
-import com.google.protobuf.CodedInputStream;
-import com.google.protobuf.WireFormat;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import java.io.IOException;
 import java.net.ProtocolException;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Reads the fields of one message by number, and skips unknown ones. A missing field is 0 or empty. */
-record Fields(ByteString bytes) {
+/**
+ * Reads the fields of one protobuf message by number, and skips unknown ones. A missing field is 0 or empty.
+ *
+ * <p>The client does not use protobuf-java, because that calls sun.misc.Unsafe, about which Java 24 and later warn.
+ * SchemaTest compares this class and {@link Requests.Message} with it.
+ */
+record Fields(byte[] bytes, int start, int end) {
+  // The wire types. proto3 has no groups.
+  static final int VARINT = 0;
+  static final int FIXED64 = 1;
+  static final int BYTES = 2;
+  static final int FIXED32 = 5;
+
+  Fields(byte[] bytes) {
+    this(bytes, 0, bytes.length);
+  }
+
   long number(int field) throws IOException {
     long value = 0;
-    CodedInputStream in = bytes.newCodedInput();
-    for (int type = seek(in, field); type >= 0; type = seek(in, field)) {
-      value = type == WireFormat.WIRETYPE_FIXED64 ? in.readFixed64() : in.readUInt64();
-    }
+    for (Cursor in = new Cursor(); in.seek(field); ) value = in.number();
     return value;
   }
 
@@ -34,14 +45,11 @@ record Fields(ByteString bytes) {
 
   List<Long> numbers(int field) throws IOException {
     List<Long> values = new ArrayList<>();
-    CodedInputStream in = bytes.newCodedInput();
-    for (int type = seek(in, field); type >= 0; type = seek(in, field)) {
-      if (type == WireFormat.WIRETYPE_VARINT) {
-        values.add(in.readUInt64());
+    for (Cursor in = new Cursor(); in.seek(field); ) {
+      if (in.type == BYTES) {
+        for (Cursor packed = in.message().new Cursor(); packed.left() > 0; ) values.add(packed.varint());
       } else {
-        for (CodedInputStream packed = in.readBytes().newCodedInput(); !packed.isAtEnd(); ) {
-          values.add(packed.readUInt64());
-        }
+        values.add(in.number());
       }
     }
     return values;
@@ -49,30 +57,83 @@ record Fields(ByteString bytes) {
 
   List<Fields> messages(int field) throws IOException {
     List<Fields> values = new ArrayList<>();
-    for (CodedInputStream in = bytes.newCodedInput(); seek(in, field) >= 0; ) values.add(new Fields(in.readBytes()));
+    for (Cursor in = new Cursor(); in.seek(field); ) values.add(in.message());
     return values;
   }
 
   Fields message(int field) throws IOException {
-    CodedInputStream in = bytes.newCodedInput();
-    return new Fields(seek(in, field) >= 0 ? in.readBytes() : ByteString.EMPTY);
+    Cursor in = new Cursor();
+    return in.seek(field) ? in.message() : new Fields(bytes, end, end);
   }
 
   String text(int field) throws IOException {
-    return message(field).bytes.toStringUtf8();
+    Fields value = message(field);
+    return new String(bytes, value.start, value.end - value.start, UTF_8);
   }
 
-  /** Moves to the next value of a field. Returns its wire type, or -1 at the end. */
-  private static int seek(CodedInputStream in, int field) throws IOException {
-    for (int tag = in.readTag(); tag != 0; tag = in.readTag()) {
-      int type = WireFormat.getTagWireType(tag);
-      // proto3 has no groups, and skipping nested ones could overflow the stack.
-      if (type == WireFormat.WIRETYPE_START_GROUP || type == WireFormat.WIRETYPE_END_GROUP) {
-        throw new ProtocolException("the node sent a malformed message");
+  private static ProtocolException malformed() {
+    return new ProtocolException("the node sent a malformed message");
+  }
+
+  private final class Cursor {
+    private int at = start;
+    private int type; // of the value at the cursor
+
+    /** Moves to the next value of a field. Returns false at the end of the message. */
+    boolean seek(int field) throws ProtocolException {
+      while (left() > 0) {
+        long tag = varint();
+        if (tag >>> 3 == 0) throw malformed();
+        type = (int) tag & 7;
+        if (tag >>> 3 == field) return true;
+        if (type == BYTES) {
+          message();
+        } else {
+          number();
+        }
       }
-      if (WireFormat.getTagFieldNumber(tag) == field) return type;
-      in.skipField(tag);
+      return false;
     }
-    return -1;
+
+    long number() throws ProtocolException {
+      return switch (type) {
+        case VARINT -> varint();
+        case FIXED64 -> fixed(Long.SIZE);
+        case FIXED32 -> fixed(Integer.SIZE);
+        default -> throw malformed();
+      };
+    }
+
+    Fields message() throws ProtocolException {
+      long length = varint();
+      if (type != BYTES || length < 0 || length > left()) throw malformed();
+      at += (int) length;
+      return new Fields(bytes, at - (int) length, at);
+    }
+
+    long varint() throws ProtocolException {
+      long value = 0;
+      for (int shift = 0; shift < Long.SIZE; shift += 7) {
+        long next = nextByte();
+        value |= (next & 0x7F) << shift;
+        if (next < 0x80) return value;
+      }
+      throw malformed();
+    }
+
+    int left() {
+      return end - at;
+    }
+
+    private long fixed(int bits) throws ProtocolException {
+      long value = 0;
+      for (int shift = 0; shift < bits; shift += Byte.SIZE) value |= nextByte() << shift;
+      return value;
+    }
+
+    private long nextByte() throws ProtocolException {
+      if (at == end) throw malformed();
+      return bytes[at++] & 0xFF;
+    }
   }
 }

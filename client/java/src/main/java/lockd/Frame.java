@@ -1,7 +1,5 @@
 package lockd;
 
-import com.google.protobuf.ByteString;
-import com.google.protobuf.InvalidProtocolBufferException;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
@@ -93,12 +91,8 @@ record Frame(int opcode, int requestId, Reply reply) {
       if ((flags != 0 && flags != FLAG_REPLY && !isError) || buffer.getShort(start + 10) != 0) {
         throw new ProtocolException("the node sent a frame with an invalid header");
       }
-      ByteString payload = ByteString.copyFrom(buffer.array(), start + HEADER_BYTES, length - HEADER_BYTES);
-      try {
-        return new Frame(opcode, buffer.getInt(start + 12), Reply.parse(opcode, isError, payload));
-      } catch (InvalidProtocolBufferException e) {
-        throw new ProtocolException("the node sent a malformed message: " + e.getMessage());
-      }
+      Fields payload = new Fields(buffer.array(), start + HEADER_BYTES, start + length);
+      return new Frame(opcode, buffer.getInt(start + 12), Reply.parse(opcode, isError, payload));
     }
   }
 }

@@ -314,26 +314,11 @@ public final class LockdClient implements AutoCloseable {
       return this;
     }
 
-    /**
-     * {@return a new client} It loads the credentials now, and connects at the first request.
-     *
-     * @throws IllegalStateException if protobuf-java is missing
-     */
+    /** {@return a new client} It loads the credentials now, and connects at the first request. */
     public LockdClient build() {
-      requireProtobuf();
       return new LockdClient(new Settings(
           endpoints != null ? endpoints : Endpoint.fromEnvironment(environment), ttl, grace, timeout,
           owner != null ? owner : defaultOwner(), new Credentials(credentialSources()), clock));
-    }
-
-    /** The library is first used in a connection's thread, where the application would not see the error. */
-    private static void requireProtobuf() {
-      try {
-        Class.forName("com.google.protobuf.CodedOutputStream");
-      } catch (ClassNotFoundException e) {
-        throw new IllegalStateException(
-            "the lockd client needs com.google.protobuf:protobuf-java: add its jar to the class path or module path", e);
-      }
     }
 
     private Credentials.Sources credentialSources() {

@@ -1,6 +1,5 @@
 package lockd;
 
-import com.google.protobuf.ByteString;
 import java.io.IOException;
 import java.net.ProtocolException;
 import java.util.ArrayList;
@@ -67,8 +66,7 @@ sealed interface Reply {
   /** A reply without content that matters. */
   record Done() implements Reply {}
 
-  static Reply parse(int opcode, boolean isError, ByteString payload) throws IOException {
-    Fields it = new Fields(payload);
+  static Reply parse(int opcode, boolean isError, Fields it) throws IOException {
     if (isError) return error(it);
     return switch (opcode) {
       case Frame.HELLO -> hello(it);

@@ -2,9 +2,6 @@ package lockd;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import com.google.protobuf.CodedOutputStream;
-import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.util.Arrays;
 import java.util.List;
 
@@ -108,50 +105,54 @@ final class Requests {
 
   /** Writes fields by number, and omits those that are 0 or empty. */
   static final class Message {
-    private static final int OVERHEAD_MAX = 16; // a tag, and a number or a length
-
-    private interface Write {
-      void to(CodedOutputStream out) throws IOException;
-    }
+    private static final int VARINT_BYTES_MAX = 10;
 
     private byte[] buffer = new byte[64];
     private int size;
 
     Message number(int field, long value) {
-      return value == 0 ? this : append(0, out -> out.writeInt64(field, value));
+      return value == 0 ? this : tag(field, Fields.VARINT).varint(value);
     }
 
     Message numbers(int field, List<Long> values) {
       if (values.isEmpty()) return this;
       Message packed = new Message();
-      for (long value : values) packed.append(0, out -> out.writeInt64NoTag(value));
+      for (long value : values) packed.varint(value);
       return bytes(field, packed.build());
     }
 
     Message fixed(int field, long value) {
-      return append(0, out -> out.writeFixed64(field, value));
+      tag(field, Fields.FIXED64).reserve(Long.BYTES);
+      for (int shift = 0; shift < Long.SIZE; shift += Byte.SIZE) buffer[size++] = (byte) (value >>> shift);
+      return this;
     }
 
     Message bytes(int field, byte[] value) {
-      return value.length == 0 ? this : append(value.length, out -> out.writeByteArray(field, value));
+      if (value.length == 0) return this;
+      tag(field, Fields.BYTES).varint(value.length).reserve(value.length);
+      System.arraycopy(value, 0, buffer, size, value.length);
+      size += value.length;
+      return this;
     }
 
     byte[] build() {
       return Arrays.copyOf(buffer, size);
     }
 
-    private Message append(int length, Write write) {
-      if (size + length + OVERHEAD_MAX > buffer.length) {
-        buffer = Arrays.copyOf(buffer, 2 * (size + length + OVERHEAD_MAX));
-      }
-      CodedOutputStream out = CodedOutputStream.newInstance(buffer, size, buffer.length - size);
-      try {
-        write.to(out);
-      } catch (IOException e) {
-        throw new UncheckedIOException(e); // The buffer is large enough.
-      }
-      size += out.getTotalBytesWritten();
+    private Message tag(int field, int type) {
+      return varint(field << 3 | type);
+    }
+
+    private Message varint(long value) {
+      reserve(VARINT_BYTES_MAX);
+      long rest = value;
+      for (; rest >>> 7 != 0; rest >>>= 7) buffer[size++] = (byte) (rest | 0x80);
+      buffer[size++] = (byte) rest;
       return this;
+    }
+
+    private void reserve(int length) {
+      if (size + length > buffer.length) buffer = Arrays.copyOf(buffer, 2 * (size + length));
     }
   }
 }

@@ -3,7 +3,6 @@ package lockd;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static lockd.TestNode.LONG;
 
-import com.google.protobuf.ByteString;
 import java.io.DataInputStream;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -77,7 +76,7 @@ final class FakeNode implements AutoCloseable {
       if (opcode == ignoredOpcode || (opcode == Frame.HELLO && frozenDials.getAndDecrement() > 0)) continue;
       socket.getOutputStream().write(opcode == Frame.PING && payload.length == 0
           ? Frame.encode(opcode | REPLY | ERROR, header[3], message().number(Pb.Error.CODE, NOT_ATTACHED).build())
-          : Frame.encode(opcode | REPLY, header[3], reply(opcode, new Fields(ByteString.copyFrom(payload))).build()));
+          : Frame.encode(opcode | REPLY, header[3], reply(opcode, new Fields(payload)).build()));
     }
   }
 

@@ -105,6 +105,17 @@ public class FrameTest {
     assertThrows(ProtocolException.class, () -> readAll(Frame.encode(Frame.ACQUIRE, 1, groups), 70_000, new Random(1)));
   }
 
+  @Test
+  public void malformedMessagesAreRejected() {
+    for (String hex : List.of(
+        "08", "0880", "80", "0901020304050607", "0d010203", "0a", "0a0261", // cut short
+        "088080808080808080808000", "0a8080808010", "0affffffffffffffffff01", // too long
+        "0000", "0b", "0c", "0e00", "0f00", "1000")) { // no such field or wire type; a number instead of text
+      byte[] bytes = HexFormat.of().parseHex(hex + "00".repeat(8)); // The rest belongs to the next frame.
+      assertThrows(hex, ProtocolException.class, () -> new Fields(bytes, 0, hex.length() / 2).text(2));
+    }
+  }
+
   @Test(timeout = 300_000)
   public void damagedFramesAreReadOrRejectedWithAProtocolError() {
     List<byte[]> seeds = REPLIES.keySet().stream().map(VECTORS::get).toList();

@@ -4,13 +4,16 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static lockd.LockRequest.exclusive;
 import static lockd.LockRequest.permits;
 import static lockd.LockRequest.update;
+import static org.junit.Assert.assertArrayEquals;
 import static org.junit.Assert.assertEquals;
 
+import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.DescriptorProtos.FileDescriptorSet;
 import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Descriptors.FileDescriptor;
 import com.google.protobuf.DynamicMessage;
 import com.google.protobuf.TextFormat;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.lang.reflect.Field;
 import java.lang.reflect.Modifier;
@@ -145,6 +148,31 @@ public class SchemaTest {
     }
   }
 
+  @Test
+  public void valuesOfEveryLengthAreWrittenAndReadAsByProtobuf() throws IOException {
+    for (int bits = 1; bits < Long.SIZE; bits++) {
+      for (long value : new long[] {(1L << bits) - 1, 1L << bits, -1L << bits}) {
+        String text = "\u00e9".repeat(bits * bits * 3);
+        ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+        CodedOutputStream out = CodedOutputStream.newInstance(bytes);
+        out.writeInt64(1, value);
+        out.writeFixed64(15, value);
+        out.writeString(16, text);
+        out.writeUInt32(2048, 7);
+        out.flush();
+        assertArrayEquals(bytes.toByteArray(), new Requests.Message().number(1, value).fixed(15, value)
+            .bytes(16, text.getBytes(UTF_8)).number(2048, 7).build());
+        out.writeFixed32(2, -1);
+        out.writeInt64(1, 5);
+        out.flush();
+        Fields fields = new Fields(bytes.toByteArray());
+        assertEquals(List.of(List.of(value, 5L), 5L, value, text, 7L, 0xFFFFFFFFL, 0L, ""),
+            List.of(fields.numbers(1), fields.number(1), fields.number(15), fields.text(16), fields.number(2048),
+                fields.number(2), fields.number(3), fields.text(3)));
+      }
+    }
+  }
+
   private static int number(String type, String value) {
     return schema.findEnumTypeByName(type).findValueByName(value).getNumber();
   }
@@ -164,6 +192,6 @@ public class SchemaTest {
   }
 
   private static void assertReply(Reply expected, int opcode, String type, String text) throws IOException {
-    assertEquals(expected, Reply.parse(opcode, type.equals("Error"), message(type, text).toByteString()));
+    assertEquals(expected, Reply.parse(opcode, type.equals("Error"), new Fields(message(type, text).toByteArray())));
   }
 }
