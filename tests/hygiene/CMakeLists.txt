@@ -24,6 +24,7 @@ hygiene_test(services_are_hardened systemd-analyze security --offline=true --thr
   tools/package/lockd.service tools/package/lockd-backup.service NEEDS systemd-analyze)
 hygiene_test(format tools/dev/format.sh --check NEEDS clang-format-14)
 hygiene_test(install_packages tests/hygiene/install_packages_test.py)
+hygiene_test(packages tests/hygiene/packages_test.py ${PROJECT_VERSION})
 hygiene_test(builds_without_tests tests/hygiene/builds_without_tests.sh ${CMAKE_BINARY_DIR})
 if(LOCKD_CHECK_HEADERS)
   # Usually nothing to do: the build has compiled them.

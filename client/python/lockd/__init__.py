@@ -14,6 +14,8 @@ from .records import Event, Holder, LockInfo
 from .rlock import AsyncRLock, RLock
 from .tls_files import tls_context
 
+__version__ = "0.5.0"
+
 __all__ = [
     "AsyncClient", "AsyncElection", "AsyncLock", "AsyncRLock", "AsyncWatch", "Client", "Deadlock", "Denied", "Election",
     "Event", "Holder", "Lock", "LockInfo", "LockLost", "LockdError", "RLock", "Refused", "TimedOut", "TooLate",

@@ -8,6 +8,7 @@ import re
 import shutil
 import subprocess
 import tempfile
+import textwrap
 import unittest
 from pathlib import Path
 
@@ -60,6 +61,17 @@ class ManualTest(unittest.TestCase):
         self.assertIn("func (c *Client) TryLock", self.run_program("go", "doc", "-all", "lockd", folder=folder))
         self.assertEqual(json.loads(nodes.shared_cluster().ask("sessions", "--json")), [])
         self.assertEqual(json.loads(nodes.shared_cluster().ask("list", "--json")), [])
+
+    def test_the_examples_of_the_package_run(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(ROOT / "client/go", folder / "lockd")
+        readme = dict(re.findall(r"(?ms)^```(\w+)\n(.*?)^```$", (folder / "lockd/README.md").read_text()))
+        (folder / "go.mod").write_text("\n".join(["module app\n\ngo 1.19\n", readme["text"], blocks("text")[1]]))
+        example = (folder / "lockd/example_test.go").read_text()
+        program = example.replace("package lockd_test", "package main").replace("func Example()", "func main()")
+        (folder / "main.go").write_text(program)
+        self.assertIn(textwrap.indent(readme["go"], "\t"), example)
+        self.assertRegex(self.run_program("go", "run", ".", folder=folder), r"^locked with token \d+\n$")
 
     def test_installation_from_git_and_from_a_module_archive(self):
         top = Path(self.enterContext(tempfile.TemporaryDirectory()))

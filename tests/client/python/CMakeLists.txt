@@ -2,7 +2,7 @@
 lockd_python_test(lease unit)
 lockd_python_test(core unit)
 lockd_python_test(client unit-extra)
-lockd_python_test(package unit $<TARGET_FILE:protobuf::protoc> ${PROJECT_VERSION})
+lockd_python_test(package unit $<TARGET_FILE:protobuf::protoc>)
 lockd_python_test(api e2e)
 lockd_python_test(with_block e2e)
 lockd_python_test(asyncio e2e)

@@ -9,6 +9,7 @@ import venv
 import zipfile
 from pathlib import Path
 
+import lockd
 from nodes import shared_cluster
 
 SOURCES = Path(__file__).resolve().parents[3] / "client/python"
@@ -37,7 +38,7 @@ class InstallTest(unittest.TestCase):
 
     def test_wheel(self) -> None:
         self.run_program(sys.executable, "-m", "build", "--no-isolation", self.project)  # builds it from the sdist
-        [wheel] = self.project.glob("dist/lockd-*-py3-none-any.whl")
+        [wheel] = self.project.glob(f"dist/lockd-{lockd.__version__}-py3-none-any.whl")
         with zipfile.ZipFile(wheel) as archive:
             files = {name: archive.read(name).decode() for name in archive.namelist()}
         modules = {str(path.relative_to(self.project)) for path in self.project.glob("lockd/**/*.*")}

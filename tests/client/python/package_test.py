@@ -1,12 +1,11 @@
-"""The copies in the Python package match the rest of the repository. Arguments: protoc, version of lockd."""
+"""The copies in the Python package match the rest of the repository. Argument: protoc."""
 import subprocess
 import sys
-import tomllib
 import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
-PROTOC, VERSION = sys.argv[1:]
+PROTOC = sys.argv[1]
 
 
 class PackageTest(unittest.TestCase):
@@ -23,10 +22,6 @@ class PackageTest(unittest.TestCase):
             assert lock_pb2.Grant(token=1).SerializeToString() == bytes([8, 1])
             assert not descriptor_pool.Default().FindMessageTypeByName("lockd.pb.Grant").fields
             """], check=True)
-
-    def test_version_and_licence_are_those_of_lockd(self) -> None:
-        self.assertEqual(tomllib.loads((ROOT / "client/python/pyproject.toml").read_text())["project"]["version"], VERSION)
-        self.assertEqual((ROOT / "client/python/LICENSE").read_text(), (ROOT / "LICENSE").read_text())
 
 
 unittest.main(argv=sys.argv[:1])
