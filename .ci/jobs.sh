@@ -102,6 +102,8 @@ job_java() {
   command -v micromamba >/dev/null || die 2 "micromamba is missing; it installs a newer JDK from conda-forge"
   micromamba create --quiet --yes --prefix "$root/build/jdk" --override-channels --channel conda-forge openjdk=21.0.10
   build/jdk/bin/java -cp build/java/tools.jar:build/java/tests:/usr/share/java/junit4.jar org.junit.runner.JUnitCore lockd.CostsTest
+  micromamba create --quiet --yes --prefix "$root/build/newest-jdk" --override-channels --channel conda-forge openjdk
+  python_test tests/client/java/programs_test.py NewestJdk
 }
 
 job_http() {
@@ -280,9 +282,10 @@ job_versions() {
     python_test tests/client/c/library_test.py
 }
 
+# The part of a release that would take the job `release` past an hour.
 job_debian() {
-  build_programs
-  tests/embedding/debian_packages.sh build/release
+  tools/release debian
+  tests/embedding/debian_packages.sh
 }
 # The two commands of the README, on an empty system.
 try_checkout() {
@@ -292,10 +295,11 @@ try_checkout() {
 job_debian12() { try_checkout bookworm; }
 job_debian13() { try_checkout trixie; }
 
-# The archives with static programs, for both architectures, and the container image.
+# Builds the other downloads and the container image, installs each, and takes a lock with it.
 job_release() {
   tools/install_packages ci
-  tools/release
+  tools/install_packages maven
+  tools/release python javascript java x86_64 aarch64
   unshare --net /usr/bin/python3 -B tests/embedding/release_test.py
   tools/install_packages image
   tests/embedding/containers.sh

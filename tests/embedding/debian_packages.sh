@@ -1,17 +1,18 @@
 #!/usr/bin/env bash
-# usage: tests/embedding/debian_packages.sh BUILD-FOLDER
-# Builds the Debian packages and installs them on a new Debian system. Then starts a node with the service's command
+# usage: tests/embedding/debian_packages.sh
+# Installs the packages of `tools/release debian` on a new Debian system. Then starts a node with the service's command
 # line, and takes a lock with lockctl, with C and C++ programs compiled there, and with Python.
 set -euo pipefail
-build=$(realpath "$1")
 # shellcheck source=tests/embedding/new_debian.sh
 source "$(dirname "${BASH_SOURCE[0]}")/new_debian.sh"
 
-make_packages "$build"
-cp -r "$build"/packages/*.deb "$source_root/tests/embedding/program" "$system/tmp/"
+cd "$source_root/build/dist"
+run sha256sum --check SHA256SUMS
+mapfile -t packages < <(grep -o '[^ ]*\.deb$' SHA256SUMS)
+cp -r "${packages[@]}" "$source_root/tests/embedding/program" "$system/tmp/"
 
 # The C library has private copies of these.
-depends=$(dpkg-deb --field "$build"/packages/liblockd-c1_*.deb Depends)
+depends=$(dpkg-deb --field "$system"/tmp/liblockd-c1_*.deb Depends)
 run test -z "$(grep -E 'protobuf|absl|stdc' <<<"$depends")"
 
 install=(apt-get install -y -q --no-install-recommends)

@@ -28,12 +28,6 @@ run() {
 }
 inside() { run chroot "$system" env DEBIAN_FRONTEND=noninteractive "$@"; }
 
-# make_packages BUILD-FOLDER
-make_packages() {
-  rm -rf "$1/packages"
-  (cd "$1" && run cpack -G DEB)
-}
-
 mkdir -p "$system"
 mount -t tmpfs -o mode=755 tmpfs "$system"
 mirror=$(apt-get indextargets --format "\$(REPO_URI)" | head -n 1)

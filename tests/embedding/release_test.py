@@ -1,7 +1,9 @@
-"""Tests the archives that tools/release has written to build/dist. Run as root, under `unshare --net`."""
+"""Tests what tools/release has written to build/dist, except the Debian packages. Run as root, under `unshare --net`."""
 import json
 import os
 import pwd
+import re
+import shlex
 import shutil
 import socket
 import struct
@@ -9,15 +11,29 @@ import subprocess
 import tempfile
 import threading
 import unittest
+import venv
+import zipfile
 from datetime import datetime, timezone
 from pathlib import Path
 
-DIST = Path(__file__).resolve().parents[2] / "build/dist"
+ROOT = Path(__file__).resolve().parents[2]
+DIST = ROOT / "build/dist"
+VERSION = subprocess.check_output([ROOT / "tools/release", "--version"], text=True).strip()
 HOSTS = {f"n{i}.locks.test": f"127.0.0.1{i}" for i in (1, 2, 3)}
 
 
 def run(*words, **options):
     return subprocess.run(words, check=True, stdout=subprocess.PIPE, text=True, timeout=120, **options).stdout
+
+
+def blocks(language, markdown):
+    return re.findall(rf"(?ms)^```{language}\n(.*?)^```$", markdown)
+
+
+def download(name, folder):
+    """Copies a file that SHA256SUMS lists."""
+    assert name in (DIST / "SHA256SUMS").read_text().split(), f"SHA256SUMS lacks {name}"
+    return shutil.copy(DIST / name, folder)
 
 
 def serve_names(server):
@@ -39,8 +55,7 @@ def serve_names(server):
 class Release(unittest.TestCase):
     def unpack(self, arch):
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        archive = next(word for word in (DIST / "SHA256SUMS").read_text().split() if arch in word)
-        run("tar", "-xf", DIST / archive, "--strip-components=1", "-C", folder)
+        run("tar", "-xf", DIST / f"lockd-{VERSION}-linux-{arch}.tar.gz", "--strip-components=1", "-C", folder)
         return folder
 
     def new_root(self, files):
@@ -76,6 +91,7 @@ class Release(unittest.TestCase):
     def test_contents(self):
         run("sha256sum", "--check", "SHA256SUMS", cwd=DIST)
         for arch in ("x86_64", "aarch64"):
+            self.assertIn(f"linux-{arch}.tar.gz", (DIST / "SHA256SUMS").read_text())
             root = self.unpack(arch)
             run("sha256sum", "--check", "SHA256SUMS", cwd=root)
             self.assertIn("Apache", (root / "share/doc/lockd/licenses/libssl-dev").read_text())
@@ -83,12 +99,29 @@ class Release(unittest.TestCase):
                 self.assertNotRegex(run("readelf", "-ld", root / "bin" / name), "INTERP|NEEDED")
                 self.assertIn("Usage:", (root / f"share/man/man{section}/{name}.{section}").read_text())
 
-    def test_the_commands_of_the_manual(self):
-        prefix = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        section = (DIST.parents[1] / "docs/install.md").read_text().partition("## From a tar file")[2]
-        run("sh", "-ec", section.split("```")[1].removeprefix("sh").replace("/usr/local", str(prefix)), cwd=DIST)
-        self.assertIn("lockctl", run(prefix / "bin/lockctl", "--version"))
-        self.assertTrue((prefix / "share/doc/lockd/docs/install.md").is_file())
+    def test_the_commands_of_the_manual_give_three_nodes_and_a_scheduled_job(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        download(f"lockd-{VERSION}-linux-x86_64.tar.gz", folder)
+        shutil.copy(DIST / "SHA256SUMS", folder)
+        prefix = folder / "local"
+        (prefix / "bin").mkdir(parents=True)
+        for tool in ("date", "echo", "gzip", "sha256sum", "tar"):  # Nothing else is in PATH.
+            (prefix / "bin" / tool).symlink_to(shutil.which(tool))
+        page = (ROOT / "docs/install.md").read_text().replace("/usr/local", str(prefix)).replace("sudo ", "")
+        install, start, job = blocks("sh", page)[:3]
+        *variables, line = blocks("crontab", page)[0].splitlines()
+        command = line.split(None, 5)[5].replace("\\%", "%")
+        zone = f"NOON{datetime.now(timezone.utc).hour - 12}"  # The date must not change between the two runs.
+        cron = shlex.join([shutil.which("env"), "-i", f"TZ={zone}", *variables, "/bin/sh", "-c", command])
+        healthy = "until [[ $(lockctl health) == *'3 of 3 voters are up'* ]]; do :; done"
+        [stop] = re.findall("`(kill .*?)`", page)
+        script = "\n".join([install, start, job, healthy, cron, stop, "wait"])
+        # After a failure, the nodes end with the namespace.
+        output = run(shutil.which("unshare"), "--pid", "--mount-proc", "--kill-child", shutil.which("bash"), "-ec", script,
+                     cwd=folder, env={"PATH": str(prefix / "bin"), "TZ": zone})
+        self.assertEqual(output.count("report sent"), 1, output)
+        for name in ("share/doc/lockd/docs/install.md", "share/lockd/lockd.service", "share/lockd/lockd.conf"):
+            self.assertTrue((prefix / name).is_file(), name)
 
     def test_hosts_file_and_aarch64_among_x86_64(self):
         root = self.new_root({"hosts": "".join(f"{address} {host}\n" for host, address in HOSTS.items())})
@@ -156,6 +189,68 @@ class Release(unittest.TestCase):
         done = subprocess.run([self.unpack("x86_64") / "bin/lockbench", "compare"], capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 127)
         self.assertIn("build it in a checkout", done.stderr)
+
+
+class Clients(unittest.TestCase):
+    """Installs each package in an empty folder, and takes a lock from the node of the tar file."""
+
+    @classmethod
+    def setUpClass(cls):
+        folder = cls.enterClassContext(tempfile.TemporaryDirectory())
+        run("tar", "-xf", download(f"lockd-{VERSION}-linux-x86_64.tar.gz", folder), "--strip-components=1", cwd=folder)
+        node = cls.enterClassContext(subprocess.Popen(
+            ["bin/lockd", "--api-listen=127.0.0.1:7423", "--segment-bytes=1MiB", "--log-level=error"], cwd=folder))
+        cls.addClassCleanup(node.kill)
+        run("bin/lockctl", "--timeout=60s", "lock", "ready", "--", "true", cwd=folder)
+
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def run_here(self, *words):
+        return run(*words, cwd=self.folder, env={"PATH": os.environ["PATH"], "HOME": str(self.folder)})
+
+    def check_python(self, name):
+        venv.create(self.folder / "venv", system_site_packages=True, symlinks=True)  # for pip and protobuf
+        python = self.folder / "venv/bin/python"
+        self.run_here(python, "-m", "pip", "install", "--no-index", "--no-build-isolation", download(name, self.folder))
+        [package] = self.folder.glob("venv/lib/*/site-packages/lockd")
+        described = package.with_name(f"lockd-{VERSION}.dist-info")
+        self.assertTrue((package / "py.typed").is_file() and any(described.rglob("LICENSE")))
+        [example] = blocks("python", (described / "METADATA").read_text())
+        self.assertRegex(self.run_here(python, "-c", example + "print(lockd.__version__)"), rf"^locked with token \d+\n{VERSION}\n$")
+
+    def test_python_wheel(self):
+        self.check_python(f"lockd-{VERSION}-py3-none-any.whl")
+
+    def test_python_source_distribution(self):
+        self.check_python(f"lockd-{VERSION}.tar.gz")
+
+    def test_npm(self):
+        (self.folder / "package.json").write_text("{}")
+        self.run_here("npm", "install", "--offline", "--no-audit", download(f"lockd-client-{VERSION}.tgz", self.folder))
+        self.assertTrue((self.folder / "node_modules/lockd-client/LICENSE").is_file())
+        self.assertRegex(self.run_here("node", "--input-type=module", "--eval", """
+            import {Client} from "lockd-client";
+            const client = new Client({endpoints: "http://127.0.0.1:7423"});
+            await client.withLock("invoices", lock => console.log(`locked with token ${lock.token}`));
+            """), r"^locked with token \d+\n$")
+
+    def test_java(self):
+        name = f"lockd-client-{VERSION}"
+        for kind, member in (("-sources", "lockd/Hold.java"), ("-javadoc", "lockd/Hold.html"), ("", "lockd/Hold.class")):
+            with zipfile.ZipFile(download(f"{name}{kind}.jar", self.folder)) as jar:
+                self.assertLessEqual({member, "META-INF/LICENSE"}, set(jar.namelist()))
+                self.assertIn(f"Implementation-Version: {VERSION}\r\n", jar.read("META-INF/MANIFEST.MF").decode())
+                readme = jar.read("META-INF/README.md").decode()
+        download(f"{name}.pom", self.folder)
+        repository = self.folder / "repository"
+        shutil.copytree("/usr/share/maven-repo", repository, copy_function=os.symlink)  # for the plugin
+        [install] = blocks("sh", readme)
+        self.run_here(*shlex.split(install.replace("\\\n", "")), "--offline", "--quiet", f"-Dmaven.repo.local={repository}")
+        installed = repository / "lockd/lockd-client" / VERSION
+        self.assertEqual(len(list(installed.glob("*.jar"))), 3)
+        (self.folder / "Invoices.java").write_text(*blocks("java", readme))
+        self.assertRegex(self.run_here("java", "-cp", installed / f"{name}.jar", "Invoices.java"), r"^locked with token \d+\n$")
 
 
 if __name__ == "__main__":

@@ -27,6 +27,10 @@ unittest.main()
 """
 
 
+def workflow(name):
+    return yaml.safe_load((ROOT / f".github/workflows/{name}.yml").read_text())["jobs"]
+
+
 class Ci(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -99,13 +103,32 @@ class Ci(unittest.TestCase):
         stages = (ROOT / ".ci/stages.sh").read_text()
         self.assertCountEqual(re.search(r"stages=\(([^)]*)", stages)[1].split(), re.findall(r"(?m)^stage_(\w+)\(\)", stages))
 
-    def test_the_workflow_gives_every_job_micromamba_and_a_compiler_cache(self):
-        job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["run"]
-        self.assertEqual([step for step in job["steps"] if "matrix" in step.get("if", "")], [])
-        steps = {step["uses"].split("@")[0]: step for step in job["steps"] if "uses" in step}
-        self.assertIn("mamba-org/setup-micromamba", steps)
-        for action in ("actions/cache/restore", "actions/cache/save"):
-            self.assertEqual(steps[action]["with"]["path"], job["env"]["CCACHE_DIR"])
+    def test_the_workflows_give_every_job_micromamba_and_a_compiler_cache(self):
+        nightly, release = workflow("ci")["run"], workflow("release")["build"]
+        self.assertEqual(release["container"], nightly["container"])
+        self.assertEqual(release["env"], nightly["env"])
+        for job, caches in ((nightly, ["restore", "save"]), (release, ["restore"])):
+            self.assertEqual([step for step in job["steps"] if "matrix" in step.get("if", "")], [])
+            steps = {step["uses"].split("@")[0]: step for step in job["steps"] if "uses" in step}
+            self.assertIn("mamba-org/setup-micromamba", steps)
+            for action in caches:
+                self.assertEqual(steps[f"actions/cache/{action}"]["with"]["path"], job["env"]["CCACHE_DIR"])
+
+    def test_a_release_refuses_a_tag_that_is_not_the_version(self):
+        [check] = [step["run"] for step in workflow("release")["build"]["steps"] if step.get("name") == "Check the tag"]
+        version = re.search(r"project\(lockd VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
+        for tag, status in ((f"v{version}", 0), (f"v{version}1", 1), (f"v{version}-rc1", 1), ("v0.0.1", 1), ("v*", 1)):
+            done = subprocess.run(["bash", "-ec", check], cwd=ROOT, env=os.environ | {"GITHUB_REF_NAME": tag}, capture_output=True)
+            self.assertEqual(done.returncode, status, tag)
+
+    def test_the_jobs_of_a_release_build_every_part(self):
+        refusal = subprocess.run([ROOT / "tools/release", "nothing"], text=True, capture_output=True)
+        self.assertEqual(refusal.returncode, 2)
+        [jobs] = re.findall(r"\.ci/run --full ([\w ]+)", str(workflow("release")["build"]))
+        bodies = subprocess.check_output(["bash", "-c", 'source .ci/jobs.sh; declare -f "${@/#/job_}"', "-", *jobs.split()],
+                                         cwd=ROOT, text=True)
+        self.assertCountEqual(" ".join(re.findall(r"tools/release ([\w ]+)", bodies)).split(),
+                              refusal.stderr.partition("the parts are:")[2].split())
 
 
 unittest.main()
