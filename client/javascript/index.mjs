@@ -1,11 +1,10 @@
 // The npm package: adds the clients' rules, elections and scheduled jobs to lockd.mjs. types.d.ts documents the API.
 import {AsyncLocalStorage} from "node:async_hooks";
 import {hostname} from "node:os";
+import {connection} from "./connection.mjs";
 import {call, failure, guard, hold} from "./lockd.mjs";
 import {once, unusedLocks} from "./once.mjs";
-import {
-  HOLD_OPTIONS, check, checkOptions, escapeName, parseEndpoints, refuseGenerator, toRequest, unescapeText,
-} from "./request.mjs";
+import {HOLD_OPTIONS, check, checkOptions, escapeName, refuseGenerator, toRequest, unescapeText} from "./request.mjs";
 
 /** @import * as api from "./types.js" */
 
@@ -34,15 +33,14 @@ export class Client {
   #holds = new Map();
 
   /** @param {api.ClientOptions} options */
-  constructor(options) {
-    checkOptions(options, ["endpoints", "ttlMs", "timeoutMs", "owner", "accessToken", "dispatcher", "log"]);
-    const {ttlMs = 10_000, owner = `${hostname()}:${process.pid}`, accessToken, dispatcher, log = console.warn} = options;
-    const endpoints = parseEndpoints(options.endpoints);
+  constructor(options = {}) {
+    checkOptions(options, ["endpoints", "ttlMs", "timeoutMs", "owner", "caFile", "certFile", "keyFile", "tls", "tokenFile",
+      "accessToken", "dispatcher", "log"]);
+    const {ttlMs = 10_000, owner = `${hostname()}:${process.pid}`, log = console.warn} = options;
     check(ttlMs > 0, "ttlMs must be positive, such as 10000");
     const {timeoutMs = Math.min(ttlMs, TIMEOUT_MS)} = options;
     check(timeoutMs > 0, "timeoutMs must be positive, such as 10000");
-    const headers = new Headers(accessToken ? {Authorization: `Bearer ${accessToken.trim()}`} : {});
-    this.#cluster = {endpoints, ttl_ms: ttlMs, timeout_ms: timeoutMs, init: /** @type {RequestInit} */ ({headers, dispatcher})};
+    this.#cluster = {...connection(options, log), ttl_ms: ttlMs, timeout_ms: timeoutMs};
     this.#owner = owner;
     this.#log = log;
   }
@@ -62,6 +60,7 @@ export class Client {
     const held = await hold(this.#cluster, {...request, owner: this.#owner}, options.signal, {
       onJeopardy: options.onJeopardy,
       onLost: (cause) => this.#log(`lockd: lost ${shown}: ${cause}`),
+      onUnreleased: (cause) => this.#log(`lockd: ${shown} may stay locked until its TTL ends, because the release failed: ${cause}`),
       isUnused: () => unusedLocks.has(lock),
     }).finally(() => clearTimeout(warning));
 

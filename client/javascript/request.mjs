@@ -30,14 +30,6 @@ export function refuseGenerator(work) {
     "the lock cannot protect a generator, whose code would run after the release; iterate over it inside the function");
 }
 
-/** @type {(given: string | readonly string[]) => string[]} */
-export function parseEndpoints(given) {
-  const urls = String(given).split(",").map((url) => url.trim()).filter(Boolean).map((url) => url.replace(/\/+$/, ""));
-  const wrong = urls.length === 0 ? given : urls.find((url) => !/^https?:\/\//.test(url) || !URL.canParse(url));
-  check(wrong === undefined, `endpoints must be URLs such as http://node1:7423, not "${wrong}"`);
-  return urls;
-}
-
 /** @type {(name: string) => string} */
 export function escapeName(name) {
   check(typeof name === "string" && name !== "", "a lock name must be a string that is not empty");

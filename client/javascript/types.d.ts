@@ -1,16 +1,27 @@
 /// <reference lib="esnext.disposable" />
 
+/** Without `endpoints`, the client reads the `LOCKD_` variables for the options that are not set. */
 export interface ClientOptions {
   /** The URLs of the nodes' API ports, or of a proxy. A string may have several, separated by commas. */
-  endpoints: string | readonly string[];
+  endpoints?: string | readonly string[];
   /** How long a lock outlives a dead holder. The default is 10,000. */
   ttlMs?: number;
-  /** How long a lock request or read waits for a reply, beyond `waitMs`. The default is 10,000, or `ttlMs` if that is less. */
+  /** How long a call waits for a reply, beyond `waitMs`. The default is 10,000, or `ttlMs` if that is less. */
   timeoutMs?: number;
   /** The name that other clients see. The default is HOST:PID. */
   owner?: string;
+  /** A file with the CA certificates (PEM) that verify the nodes. The client reads its files again when they change. */
+  caFile?: string;
+  /** A file with the client's certificate (PEM). */
+  certFile?: string;
+  /** A file with the certificate's private key (PEM). The default is `certFile`. */
+  keyFile?: string;
+  /** Options of `tls.connect`, such as `{ca, cert, key}`, instead of the three files. */
+  tls?: object;
+  /** A file with an access token, instead of `accessToken`. */
+  tokenFile?: string;
   accessToken?: string;
-  /** An `Agent` of undici, for a client certificate or a CA. */
+  /** An `Agent` of undici 6, 7 or 8, which makes the connections and has its own TLS settings. */
   dispatcher?: object;
   /** Gets the warnings. The default is `console.warn`. */
   log?: (message: string) => void;
@@ -64,7 +75,10 @@ export interface Lock extends AsyncDisposable {
   /** Aborts when the lock is lost or released. */
   readonly signal: AbortSignal;
   held(): boolean;
-  /** Throws the code "lost" if the lock was lost before. Further calls do nothing. */
+  /**
+   * Throws the code "lost" if the lock was lost before. Further calls do nothing. During an outage, it logs a warning and
+   * returns after `timeoutMs`, or 10 s at most. The release then continues in the background.
+   */
   release(): Promise<void>;
 }
 
@@ -75,7 +89,7 @@ export interface LockdError extends Error {
 }
 
 export class Client {
-  constructor(options: ClientOptions);
+  constructor(options?: ClientOptions);
   /** Runs `work` under the lock, and returns its result. Throws the code "lost" if the lock was lost meanwhile. */
   withLock<T>(names: Names, work: (lock: Lock) => T, options?: LockOptions): Promise<Awaited<T>>;
   /** Returns a handle, which belongs to no task. */

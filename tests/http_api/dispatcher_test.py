@@ -1,18 +1,16 @@
-"""Client certificates in Node.js, which need an Agent of undici.
+"""The option `dispatcher` of the npm package, with an Agent of undici.
 
-    dispatcher_test.py NODE UNDICI...      a Node.js program, and names of undici packages in build/js
+    dispatcher_test.py PROJECT UNDICI...      a project that has installed the package, and names of undici packages
 """
 import os
 import subprocess
 import sys
 import unittest
-from pathlib import Path
 
 from api import SecureCluster
 from nodes import TIMEOUT, free_address
 
-PROJECT = Path(__file__).resolve().parents[2] / "build/js/project"
-NODE, *UNDICIS = sys.argv[1:]
+PROJECT, *UNDICIS = sys.argv[1:]
 
 
 class Dispatcher(unittest.TestCase):
@@ -34,7 +32,7 @@ class Dispatcher(unittest.TestCase):
                 const name = "{undici}/{self.id()}", options = {{endpoints: url, dispatcher, ttlMs: 30_000, timeoutMs: 10_000}};
                 const client = new Client(options);"""
             with self.subTest(undici):
-                done = subprocess.run([NODE, "--input-type=module", "-e", head + program], cwd=PROJECT, text=True, timeout=TIMEOUT,
+                done = subprocess.run(["node", "--input-type=module", "-e", head + program], cwd=PROJECT, text=True, timeout=TIMEOUT,
                                       capture_output=True, env=os.environ | self.cluster.identity("shop"))
                 self.assertEqual((done.returncode, done.stderr), (0, ""))
 
@@ -58,6 +56,11 @@ class Dispatcher(unittest.TestCase):
             const other = new Client({...options, endpoints: `http://127.0.0.1:${echo.address().port}`, accessToken: "x"});
             await assert.rejects(other.leader(name), {message: "Bearer x"});""")
 
+    def test_the_variables_do_not_replace_it(self) -> None:
+        self.run_program("""
+            Object.assign(process.env, {LOCKD_ENDPOINTS: url, LOCKD_AUTHORITY: "missing", LOCKD_CERTIFICATE: "missing"});
+            await new Client({dispatcher}).withLock(name, () => {});""")
+
     def test_a_refused_connection_does_not_count_as_an_attempt(self):
         self.run_program(f"""
             const lock = await client.lock(name), other = new Client({{...options, endpoints: ["https://{free_address(self)}", url]}});
@@ -70,7 +73,7 @@ class Dispatcher(unittest.TestCase):
             await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
             await new Client({...options, endpoints: `http://127.0.0.1:${proxy.address().port}`}).withLock(name, () => {});
             await new Client({...options, dispatcher: {dispatch: dispatcher.dispatch.bind(dispatcher)}}).withLock(name, () => {});
-            proxy.closeAllConnections();""", ["undici"])
+            proxy.closeAllConnections();""", [each for each in UNDICIS if each == "undici"])
 
 
 unittest.main(argv=sys.argv[:1])

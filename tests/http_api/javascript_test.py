@@ -226,6 +226,49 @@ class Example(SharedClusterTest):
             await withLock(cluster, {name}, () => assert.deepEqual(paths, ["leases", "leases/renew"]));
         """, ttl_ms=10_000, endpoints=self.cluster.apis[:1]))
 
+    def test_a_wait_does_not_count_against_the_maximum_hold(self) -> None:
+        """The response takes 1.9 s, which is less than a quarter of the 8 s. Only a renewal shows that they are still ahead."""
+        self.finish(self.start("""
+            const {fetch} = globalThis;
+            let time = 0;
+            for (const clock of [Date, performance]) Object.defineProperty(clock, "now", {value: () => time});
+            globalThis.fetch = (url, init) => fetch(url, init).finally(() => time ||= 1900);
+            await withLock(cluster, {name, wait_ms: -1, max_hold_ms: 8000}, (lock) => {
+              time += 5400;
+              assert(lock.held());
+            });
+        """, ttl_ms=10_000, endpoints=self.cluster.apis[:1]))
+
+    def test_a_lease_is_renewed_until_its_maximum_hold_ends(self) -> None:
+        self.finish(self.start("""
+            const error = await withLock(cluster, {name, max_hold_ms: 8000}, async (lock) => {
+              await once(AbortSignal.timeout(cluster.ttl_ms + 500), "abort");
+              await assert.rejects(withLock(cluster, {name}, assert.fail), {code: "busy"});
+              assert(lock.held());
+              await once(lock.signal, "abort");
+            }).catch((error) => error);
+            assert.equal(error.code, "lost", error.stack);
+            assert.equal(error.cause, "the maximum hold time has passed");
+        """, ttl_ms=4000))
+
+    def test_a_release_stops_waiting_and_succeeds_after_the_outage(self) -> None:
+        """Timers are ten times as fast, and each attempt takes 5 s. The TTL is an hour."""
+        self.finish(self.start("""
+            import timers from "node:timers/promises";
+            import {syncBuiltinESMExports} from "node:module";
+            const {fetch} = globalThis, {setTimeout} = timers, {now} = Date;
+            let skipped = 0;
+            Date.now = () => now() + skipped;
+            await withLock(cluster, {name}, () => {
+              timers.setTimeout = (ms, ...words) => setTimeout(ms / 10, ...words);
+              syncBuiltinESMExports();
+              globalThis.fetch = async () => (skipped += 5000, new Response("", {status: 503}));
+            });
+            assert(skipped <= 15_000);
+            globalThis.fetch = fetch;
+            await withLock(cluster, {name, wait_ms: -1}, () => {});
+        """, ttl_ms=3_600_000))
+
     def test_the_deadline_counts_from_the_request_not_from_the_response(self):
         """Each response is 20 s late, and then the machine sleeps. The program imitates both with the wall clock."""
         self.finish(self.start("""

@@ -2,6 +2,7 @@
 import json
 import re
 import subprocess
+import tarfile
 import unittest
 from pathlib import Path
 
@@ -35,7 +36,7 @@ class Package(SharedClusterTest):
     def test_endpoints_follow_the_common_grammar(self):
         cases = [(re.sub(r"[^,\s][^,]*", r"http://\g<0>", text), result) for text, result in setting_cases("endpoints")]
         self.node("--input-type=module", "-e", f"""
-            import {{parseEndpoints}} from "./node_modules/lockd-client/request.mjs"; import assert from "node:assert/strict";
+            import {{parseEndpoints}} from "./node_modules/lockd-client/connection.mjs"; import assert from "node:assert/strict";
             const address = (url) => `${{new URL(url).hostname}}:${{new URL(url).port || 7420}}`;
             for (const [text, result] of {json.dumps(cases)}) {{
               for (const given of [text, text.split(",")]) {{
@@ -50,6 +51,19 @@ class Package(SharedClusterTest):
                   "--skipLibCheck", "guide.mts")
         self.assertRegex(self.node("guide.mjs"), r"^(page \d with token \d+\n){2}locked with token \d+\nthe leader is host-a:8080\n$")
         self.assertEqual(self.leader.holders("prices"), [])
+
+    def test_the_tarball_has_only_the_package_and_its_readme_runs(self) -> None:
+        [tarball] = PROJECT.glob("*.tgz")
+        with tarfile.open(tarball) as archive:
+            names = {name.removeprefix("package/") for name in archive.getnames()}
+        self.assertEqual(names, {"LICENSE", "README.md", "package.json", "types.d.ts", "index.cjs", "index.mjs",
+                                 "connection.mjs", "lockd.mjs", "once.mjs", "request.mjs"})
+        version = json.loads(self.node("-p", 'JSON.stringify(require("lockd-client/package.json").version)'))
+        self.assertIn(f"project(lockd VERSION {version}", (ROOT / "CMakeLists.txt").read_text())
+        readme = (PROJECT / "node_modules/lockd-client/README.md").read_text().replace("127.0.0.1:7423", self.cluster.apis[0])
+        self.assertNotIn("](", readme)
+        [example] = re.findall(r"(?s)```js\n(.*?)```", readme)
+        self.assertRegex(self.node("--input-type=module", "-e", example), r"^locked with token \d+\n$")
 
     def test_periods_follow_the_shared_table(self):
         rows = [line.split() for line in (ROOT / "tests/once/periods.txt").read_text().splitlines() if not line.startswith("#")]
@@ -88,6 +102,54 @@ class Package(SharedClusterTest):
             const hasty = new Client({{...options, timeoutMs: 200}});
             await assert.rejects(hasty.tryLock(name), {{code: "unavailable"}});
             await assert.rejects(hasty.leader(name), {{code: "unavailable"}});""")
+
+    def test_a_release_during_an_outage_warns_after_the_timeout_and_lets_the_process_exit(self) -> None:
+        """Neither the releases nor the undoing of a cancelled request may keep the process alive for the TTL of an hour."""
+        for fault in ("SIGKILL", "SIGSTOP"):
+            cluster = Cluster(self, 1)
+            self.run_program(f"""
+                const options = {{endpoints: "http://{cluster.apis[0]}", ttlMs: 3_600_000, timeoutMs: 3000}};
+                const other = new Client({{...options, log: (line) => log.push(line)}});
+                const second = await other.lock("second", {{waitMs: 60_000}});
+                await other.withLock(name, () => process.kill({cluster.nodes[0].pid}, "{fault}"), {{waitMs: 60_000}});
+                await second.release();
+                await assert.rejects(other.lock(name, {{atLeastMs: 1000, signal: AbortSignal.timeout(100)}}));
+                assert.equal(log.filter((line) => /may stay locked.*no lockd node replied/.test(line)).length, 2);""", cluster)
+
+    def test_a_release_that_is_refused_is_logged(self) -> None:
+        self.run_program("""
+            await client.withLock(name, () => {
+              globalThis.fetch = async () => new Response('{"error": "denied", "message": "not allowed"}', {status: 403});
+            });
+            assert.match(log.join(), /may stay locked.*not allowed/);""")
+
+    def test_a_crowd_of_waiters_sends_few_requests_and_all_get_the_lock(self) -> None:
+        self.run_program("""
+            const {fetch} = globalThis, first = await client.lock(name), secrets = new Set();
+            globalThis.fetch = (url, init) => (url.endsWith("/leases") && secrets.add(JSON.parse(init.body).secret), fetch(url, init));
+            const crowd = Array.from({length: 100}, () => client.withLock(name, () => {}));
+            await client.leader(name);
+            assert.equal(secrets.size, 32);
+            assert.equal(await client.tryLock(name), null);
+            await assert.rejects(client.lock(name, {waitMs: 50}), {code: "busy"});
+            await assert.rejects(client.lock(name, {signal: AbortSignal.timeout(50)}), {name: "TimeoutError"});
+            await client.withLock(`${name}/other`, () => {});
+            await first.release();
+            await Promise.all(crowd);""")
+
+    def test_a_crowd_can_share_a_lock_or_give_up_together(self) -> None:
+        self.run_program("""
+            const crowd = (options) => Array.from({length: 70}, () => client.lock(name, options));
+            const readers = await Promise.all(crowd({mode: "shared"}));
+            const ends = [new AbortController(), new AbortController()];
+            (await import("node:events")).setMaxListeners(0, ...ends.map(({signal}) => signal));
+            const [early, late] = ends.map(({signal}) => Promise.allSettled(crowd({signal}))), last = client.lock(name);
+            ends[1].abort();
+            await late;
+            ends[0].abort();
+            await early;
+            await Promise.all(readers.map((lock) => lock.release()));
+            await (await last).release();""")
 
     def test_names_and_values_mean_the_same_as_in_other_clients(self):
         texts = [self.name + text for text in ("out\\x64", "\\", "Å/../ +%\n😀")]

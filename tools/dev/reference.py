@@ -234,7 +234,7 @@ def variables_page() -> str:
                 "In every client, an endpoint is `HOST` or `HOST:PORT`, and the default port is 7420. An IPv6 address needs "
                 "brackets. Commas separate endpoints, and spaces and empty entries are ignored: "
                 "`node-a, node-b:7430, [::1]`. If `LOCKD_ENDPOINTS` has no entry, it counts as unset. The Node.js client "
-                "takes a list of URLs instead, such as `http://node-a:7423`. A node's own addresses always need a port.")
+                "takes [URLs](../javascript.md#tls-and-variables), such as `http://node-a:7423`. A node's own addresses always need a port.")
 
 
 def exit_statuses_page() -> str:

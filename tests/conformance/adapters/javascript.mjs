@@ -1,6 +1,5 @@
-// The adapter for the npm package, and through it for the HTTP API. tools/dev/npm_install provides undici.
+// The adapter for the npm package, and through it for the HTTP API.
 // Its argument is a project that has installed the package. Without one, it uses the sources.
-import {readFileSync} from "node:fs";
 import {createRequire} from "node:module";
 import {resolve} from "node:path";
 import {createInterface} from "node:readline";
@@ -10,8 +9,7 @@ import {createInterface} from "node:readline";
 
 const project = process.argv[2] ? `${resolve(process.argv[2])}/` : new URL("../../../client/javascript/", import.meta.url);
 /** @type {typeof lockd} */
-const {Client, detach} = await import(createRequire(project).resolve("lockd-client"));
-const {Agent} = createRequire(new URL("../../../build/js/", import.meta.url))("undici");
+const {Client, detach} = createRequire(project)("lockd-client");
 
 /** @type {Record<string, string>} */
 const REASONS = {
@@ -30,10 +28,9 @@ function emit(...fields) {
 
 /** @param {string[]} fields */
 function open([id, endpoints, ttl, , ...files]) {
-  const [ca, cert, key, accessToken] = files.map((file) => (file === "-" ? undefined : readFileSync(file, "utf8")));
-  const urls = endpoints.split(",").map((endpoint) => `${ca ? "https" : "http"}://${endpoint}`);
-  const dispatcher = ca && new Agent({connect: {ca, cert, key}});
-  clients.set(id, new Client({endpoints: urls, ttlMs: Number(ttl) || undefined, owner: id, accessToken, dispatcher}));
+  const [caFile, certFile, keyFile, tokenFile] = files.map((file) => (file === "-" ? undefined : file));
+  const urls = endpoints.split(",").map((endpoint) => `${caFile ? "https" : "http"}://${endpoint}`);
+  clients.set(id, new Client({endpoints: urls, ttlMs: Number(ttl) || undefined, owner: id, caFile, certFile, keyFile, tokenFile}));
 }
 
 /** @type {(id: string, lock: lockd.Lock) => Promise<void>} */
@@ -83,8 +80,8 @@ async function acquire([id, owner, names, kind, wait, , ...rest]) {
   }
 }
 
-// An HTTP request names no cluster, a lease has no connection for a grace period, and the package reads no files.
-emit("ready-http", "cluster-id", "reload", "grace");
+// An HTTP request names no cluster, and a lease has no connection for a grace period.
+emit("ready-http", "cluster-id", "grace");
 for await (const line of createInterface({input: process.stdin})) {
   const [verb, ...fields] = line.split(" ");
   if (verb === "exit") break;

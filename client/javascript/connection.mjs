@@ -1,0 +1,143 @@
+// Turns the options and the LOCKD_ variables into endpoints and credentials.
+import {readFileSync, statSync} from "node:fs";
+import {Agent} from "node:https";
+import {resolve} from "node:path";
+import {createSecureContext} from "node:tls";
+import {isDeepStrictEqual} from "node:util";
+import {failure, send, stopwatch} from "./lockd.mjs";
+import {check} from "./request.mjs";
+
+/** @import {Cluster, Send} from "./lockd.mjs" */
+/** @import {ClientOptions} from "./types.js" */
+/** @typedef {{contents: (string | undefined)[], agent?: Agent, token?: string, refusals: Map<string, () => number>}} Version */
+
+const RELOAD_MS = 1000;
+const REFUSAL_MS = 10_000; // how long a node gets the previous credentials after it has refused the new ones
+const IDLE_MS = 5000; // A node or proxy must not be the first to close an idle connection.
+
+/** @type {(list: unknown) => string[]} */
+const entries = (list) => String(list ?? "").split(",").map((entry) => entry.trim()).filter(Boolean);
+
+/** @type {(given: string | readonly string[] | undefined) => string[]} */
+export function parseEndpoints(given) {
+  const urls = entries(given).map((url) => url.replace(/\/+$/, ""));
+  const wrong = urls.length === 0 ? given ?? "" : urls.find((url) => !/^https?:\/\//.test(url) || !URL.canParse(url));
+  check(wrong === undefined, `endpoints or LOCKD_ENDPOINTS must be URLs of the HTTP API, such as http://node1:7423, not "${wrong}"`);
+  return urls;
+}
+
+/**
+ * Fills in the variables. An address with the default client port stands for the usual API port of that host.
+ * @type {(options: ClientOptions) => ClientOptions}
+ */
+function withVariables(options) {
+  const variable = (/** @type {string} */ name) => process.env[`LOCKD_${name}`] || undefined, all = {...options};
+  if (!all.tls && !all.dispatcher) {
+    all.caFile ??= variable("AUTHORITY");
+    if (!all.certFile && !all.keyFile) [all.certFile, all.keyFile] = [variable("CERTIFICATE"), variable("KEY")];
+  }
+  if (!all.accessToken) all.tokenFile ??= variable("TOKEN_FILE");
+  const scheme = all.caFile || all.certFile || all.tls || all.dispatcher || all.tokenFile || all.accessToken ? "https" : "http";
+  all.endpoints = entries(variable("ENDPOINTS")).map((entry) => entry.replace(/^([\w.-]+|\[.+\])(:7420)?$/, `${scheme}://$1:7423`));
+  return all;
+}
+
+/** The content of the files. A new version that loads may still be wrong, so the last one that has worked is kept. */
+class Credentials {
+  #paths;
+  #tls;
+  #log;
+  #newest;
+  #working;
+  #age = stopwatch();
+  #warning = "";
+
+  /**
+   * @param {ClientOptions} options
+   * @param {(message: string) => void} log
+   */
+  constructor({caFile, certFile, keyFile, tokenFile, tls}, log) {
+    // The program may change its directory.
+    this.#paths = [caFile, certFile, keyFile || certFile, tokenFile].map((path) => (path ? resolve(path) : undefined));
+    this.#tls = tls ?? (caFile || certFile ? {} : undefined);
+    this.#log = log;
+    this.#newest = this.#working = this.#load();
+  }
+
+  /** @type {Send} */
+  send = async (url, init, round) => {
+    if (this.#age() > RELOAD_MS) this.#reload();
+    const {origin} = new URL(url), isRefused = (this.#newest.refusals.get(origin)?.() ?? Infinity) < REFUSAL_MS;
+    const version = isRefused ? this.#working : this.#newest, headers = new Headers(init.headers);
+    if (version.token) headers.set("Authorization", `Bearer ${version.token}`);
+    try {
+      const response = await send(url, {...init, headers}, round, version.agent);
+      if (version !== this.#working && [401, 403].includes(response.status)) throw new Error(await response.text());
+      if (response.ok && version === this.#newest) this.#working = version;
+      return response;
+    } catch (/** @type {any} */ error) {
+      if (init.signal?.aborted || (error.cause ?? error).code === "ECONNREFUSED") throw error;
+      if (version === this.#working) {
+        this.#newest.refusals.delete(origin);
+      } else {
+        version.refusals.set(origin, stopwatch());
+        this.#warn(`the new TLS files or access token failed at ${origin}: ${error.message.trim()}`);
+      }
+      throw error;
+    }
+  };
+
+  #reload() {
+    this.#age = stopwatch();
+    try {
+      // A pipe can be read only once.
+      if (this.#paths.every((path) => !path || statSync(path).isFile())) this.#newest = this.#load([this.#working, this.#newest]);
+    } catch (/** @type {any} */ error) {
+      this.#warn(error.message);
+    }
+  }
+
+  /** @type {(known?: Version[]) => Version} */
+  #load(known = []) {
+    try {
+      const contents = this.#paths.map((path) => path && readFileSync(path, "utf8")), [ca, cert, key, text] = contents;
+      const same = known.find((version) => isDeepStrictEqual(version.contents, contents)), token = text?.trim();
+      if (same) return same;
+      // Node.js ignores an empty file, and would then trust the system's CAs or connect anonymously.
+      check([ca, cert, key].every((pem) => pem?.includes("-----BEGIN") ?? true), "a certificate or key is not in the PEM format");
+      check(token === undefined || /^[ -~]{16,256}$/.test(token), "an access token is ASCII text of 16 to 256 bytes");
+      const secureContext = this.#tls && createSecureContext({ca, cert, key, ...this.#tls});
+      const agent = this.#tls && new Agent({keepAlive: true, timeout: IDLE_MS, secureContext, ...this.#tls});
+      return {contents, agent, token, refusals: new Map()};
+    } catch (/** @type {any} */ error) {
+      const names = [...new Set(this.#paths)].filter(Boolean).join(", ") || "the option tls";
+      throw failure("invalid", `cannot load ${names}: ${error.message}`, error);
+    }
+  }
+
+  /** @param {string} problem */
+  #warn(problem) {
+    if (problem !== this.#warning) this.#log(`lockd: using the previous credentials: ${problem}`);
+    this.#warning = problem;
+  }
+}
+
+/** @type {(given: ClientOptions, log: (message: string) => void) => Pick<Cluster, "endpoints" | "init" | "send">} */
+export function connection(given, log) {
+  // The variables describe one cluster, so its credentials must not go to other endpoints.
+  const options = given.endpoints === undefined ? withVariables(given) : given, endpoints = parseEndpoints(options.endpoints);
+  const {caFile, certFile, keyFile, tls, tokenFile, accessToken, dispatcher} = options;
+  for (const [name, path] of Object.entries({caFile, certFile, keyFile, tokenFile})) {
+    check(typeof (path ?? "") === "string" && !path?.includes("-----BEGIN"), `${name} must be a path; pass contents in tls or accessToken`);
+  }
+  check([caFile || certFile, tls, dispatcher].filter(Boolean).length <= 1, "set only one of: the TLS files, tls, dispatcher");
+  check(typeof (tls ?? {}) === "object", "tls must be an object, such as {ca, cert, key}");
+  check(!tokenFile || !accessToken, "set only one of: tokenFile, accessToken");
+  check(certFile || !keyFile, `the key ${keyFile} needs its certificate: set certFile or LOCKD_CERTIFICATE`);
+  const headers = new Headers(accessToken ? {Authorization: `Bearer ${accessToken.trim()}`} : {});
+  const init = /** @type {RequestInit} */ ({headers, dispatcher});
+  if (!caFile && !certFile && !tls && !tokenFile) return {endpoints, init};
+  const plain = endpoints.find((url) => !url.startsWith("https:"));
+  check(!plain, `TLS settings and a token file need endpoints with https://, not ${plain}`);
+  return {endpoints, init, send: new Credentials(options, log).send};
+}
