@@ -240,7 +240,7 @@ func (l *Lock) Context() context.Context {
 // call, an error that matches ErrLost if it was not, and ErrUnlocked if it is not the first call.
 //
 // Unlock waits for the cluster's confirmation for at most Config.Timeout. After that, the client
-// keeps trying in the background.
+// logs a warning, and keeps trying in the background.
 func (l *Lock) Unlock() error { return l.unlock(false) }
 
 // unlock releases the lock. If it is unused, the next holder still learns of an earlier crash.
@@ -271,6 +271,9 @@ func (l *Lock) unlock(isUnused bool) error {
 		c.mu.Unlock()
 		<-a.wake // A timer for each call would be slow, so the supervisor enforces the timeout.
 		c.mu.Lock()
+		if !a.isOver {
+			c.config.warn("the release of %q is not confirmed, and continues: %s", a.request.GetName(), c.describeOutage())
+		}
 	}
 	return a.err
 }

@@ -377,6 +377,18 @@ func TestUnlockStopsWaitingAndTheReleaseContinues(t *testing.T) {
 	received[*pb.ReleaseRequest](t, node, 2)
 }
 
+func TestUnlockThatStopsWaitingIsLogged(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, replies[*pb.ReleaseRequest](silence))
+	warnings := countWarnings(node.client, `the release of "a" is not confirmed`)
+	result := start(background, node.client, "a")
+	received[*pb.ReleaseRequest](t, node, 1)
+	node.suspend(node.client.config.Timeout)
+	expect(t, receive(t, result))
+	await(t, "the client warns", func() bool { return warnings.Load() == 1 })
+	breakConnection(node.client) // The repeated release gets a reply, for which Close waits.
+}
+
 func TestQuotaOfSessionsEndsATryAtOnce(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, replies[*pb.OpenSessionRequest](&pb.Error{Code: pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED,

@@ -140,6 +140,12 @@ class CoreTest(unittest.TestCase):
         self.assertTrue(self.do(Release(hold), 2 * TTL).is_done)
         self.assertEqual((hold.loss, hold.was_taken_away), ("", False))
 
+    def test_a_release_that_outlasts_the_timeout_is_logged(self) -> None:
+        hold = self.acquire()
+        self.nodes["a"][wire.RELEASE] = SILENT
+        self.assertTrue(self.do(Release(hold), 11).is_done)
+        self.assertRegex("".join(self.machine.outputs.warnings), "the release of lock .* is not confirmed")
+
     def test_a_release_that_is_answered_with_not_leader_is_repeated(self) -> None:
         hold = self.acquire()
         self.nodes = {"a": {wire.RELEASE: pb.Error(code=pb.ERROR_CODE_NOT_LEADER, leader=pb.LeaderHint(client_address=b"b"))},

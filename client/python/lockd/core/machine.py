@@ -232,6 +232,9 @@ class Machine:
             message = f"the new value of lock '{operation.acquire.spec.name}' is not confirmed: {cause}"
             self.outputs.complete(operation, Failure(Unavailable, message))
         else:  # The caller stops waiting, but the release is repeated for as long as the session lives.
+            if isinstance(operation, Release):
+                name = operation.acquire.spec.name
+                self.outputs.warnings.append(f"the release of lock '{name}' is not confirmed, and continues: {cause}")
             self.outputs.complete(operation)
 
     def _on_acquire_timeout(self, acquire: Acquire, cause: str, now: float) -> None:

@@ -368,7 +368,7 @@ final class Engine {
         ? describeErrors() : "this process did not run for " + pause / MILLISECOND + " ms; use a longer one") + ")";
   }
 
-  private String describeOutage() {
+  String describeOutage() {
     return "the cluster is unavailable: " + describeErrors();
   }
 

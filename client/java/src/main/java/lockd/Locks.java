@@ -81,7 +81,9 @@ final class Locks {
 
   /** Does everything that depends on time. */
   void tick(long now) {
-    stopAwaitingReleases(now - engine.settings.timeout());
+    if (stopAwaitingReleases(now - engine.settings.timeout())) {
+      Threads.warn("a release or downgrade is not confirmed, and continues: " + engine.describeOutage(), null);
+    }
     open.tick(sent.keySet(), now);
     for (Waiter waiter : sent.keySet()) {
       if (!waiter.wasQueued || waiter.request.maxHoldMs == 0) continue;
@@ -171,9 +173,12 @@ final class Locks {
     }));
   }
 
-  /** Lets callers stop waiting for releases and downgrades that began before this time. The requests continue. */
-  private void stopAwaitingReleases(long before) {
-    awaitedSince.entrySet().removeIf(entry -> {
+  /**
+   * Lets callers stop waiting for releases and downgrades that began before this time, and returns whether there were
+   * any. The requests continue.
+   */
+  private boolean stopAwaitingReleases(long before) {
+    return awaitedSince.entrySet().removeIf(entry -> {
       if (entry.getValue() < before) entry.getKey().complete(null);
       return entry.getValue() < before;
     });

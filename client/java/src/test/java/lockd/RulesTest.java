@@ -221,6 +221,16 @@ public class RulesTest {
     assertCause(InterruptedException.class, observer);
   }
 
+  @Test
+  public void aReleaseThatOutlastsTheTimeoutIsLogged() throws Exception {
+    try (LockdClient brief = node.client().timeout(Duration.ofMillis(300)).build()) {
+      Hold hold = brief.acquire("a");
+      node.kill();
+      hold.close();
+      awaitWarning("is not confirmed");
+    }
+  }
+
   private void sleep(long seconds) {
     slept.addAndGet(seconds * Clock.SECOND);
   }
