@@ -68,12 +68,13 @@ class Dispatcher(unittest.TestCase):
             await lock.release();""")
 
     def test_what_needs_fetch_works_with_an_undici_that_fetch_accepts(self):
+        accepted = subprocess.check_output(["node", "-p", 'parseInt(process.versions.undici) >= 8 ? "undici8" : "undici"'], text=True).strip()
         self.run_program("""
             const proxy = createServer((request, response) => response.writeHead(308, {Location: url + request.url}).end());
             await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
             await new Client({...options, endpoints: `http://127.0.0.1:${proxy.address().port}`}).withLock(name, () => {});
             await new Client({...options, dispatcher: {dispatch: dispatcher.dispatch.bind(dispatcher)}}).withLock(name, () => {});
-            proxy.closeAllConnections();""", [each for each in UNDICIS if each == "undici"])
+            proxy.closeAllConnections();""", [accepted])
 
 
 unittest.main(argv=sys.argv[:1])

@@ -226,17 +226,13 @@ class Example(SharedClusterTest):
             await withLock(cluster, {name}, () => assert.deepEqual(paths, ["leases", "leases/renew"]));
         """, ttl_ms=10_000, endpoints=self.cluster.apis[:1]))
 
-    def test_a_wait_does_not_count_against_the_maximum_hold(self) -> None:
-        """The response takes 1.9 s, which is less than a quarter of the 8 s. Only a renewal shows that they are still ahead."""
+    def test_a_grant_that_its_maximum_hold_limits_is_renewed_before_the_work(self) -> None:
+        """Otherwise the wait would count against the maximum hold, which starts only with the grant."""
         self.finish(self.start("""
-            const {fetch} = globalThis;
-            let time = 0;
-            for (const clock of [Date, performance]) Object.defineProperty(clock, "now", {value: () => time});
-            globalThis.fetch = (url, init) => fetch(url, init).finally(() => time ||= 1900);
-            await withLock(cluster, {name, wait_ms: -1, max_hold_ms: 8000}, (lock) => {
-              time += 5400;
-              assert(lock.held());
-            });
+            const {fetch} = globalThis, paths = [];
+            for (const clock of [Date, performance]) Object.defineProperty(clock, "now", {value: () => 0});
+            globalThis.fetch = (url, init) => (paths.push(url.split("/v1/")[1]), fetch(url, init));
+            await withLock(cluster, {name, max_hold_ms: 9000}, () => assert.deepEqual(paths, ["leases", "leases/renew"]));
         """, ttl_ms=10_000, endpoints=self.cluster.apis[:1]))
 
     def test_a_lease_is_renewed_until_its_maximum_hold_ends(self) -> None:
