@@ -96,17 +96,19 @@ async function send(url, init, round, agent) {
   return new Response(content || null, { status });
 }
 async function call(cluster, path, body, limit, stop) {
-  const elapsed = stopwatch(), done = new AbortController();
+  const elapsed = stopwatch(), done = new AbortController(), open = /* @__PURE__ */ new Set();
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
   (0, import_node_events.setMaxListeners)(1e3, signal);
-  const init = { ...cluster.init, method: body ? "POST" : "GET", headers: new Headers(cluster.init?.headers), signal };
+  const init = { ...cluster.init, method: body ? "POST" : "GET", headers: new Headers(cluster.init?.headers) };
   init.headers.set("Content-Type", "application/json");
   const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
   let reply, lastError, problem = "", attempts = 0, unsent = 0;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch();
     const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
-    const request = { ...init, body: JSON.stringify(body) }, round = Math.ceil(number / cluster.endpoints.length);
+    const own = new AbortController();
+    open.add(own);
+    const request = { ...init, body: JSON.stringify(body), signal: own.signal }, round = Math.ceil(number / cluster.endpoints.length);
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
       const { status, ok } = response;
       const isTemporary = status >= 500 || status === 408 || body?.lease && [404, 421, 429].includes(status);
@@ -123,7 +125,7 @@ async function call(cluster, path, body, limit, stop) {
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
       if (!signal.aborted) cluster.problem = problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
       return (0, import_promises2.setTimeout)(100);
-    });
+    }).finally(() => open.delete(own));
     const mayOverlap = !body || path === "leases/renew";
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
     const overlap = mayOverlap ? Math.max(RETRY_MS, elapsed() / 4, Number(cluster.unanswered) * CONNECT_MS) : Infinity;
@@ -132,6 +134,7 @@ async function call(cluster, path, body, limit, stop) {
     })]);
   }
   done.abort();
+  for (const own of open) own.abort();
   if (!reply) throw stop?.reason ?? outage(problem, lastError);
   if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), { attempts: attempts - unsent });
   return reply;

@@ -77,17 +77,19 @@ export async function send(url, init, round, agent) {
  * @type {(cluster: Cluster, path: string, body: any, limit: number, stop?: AbortSignal) => Promise<any>}
  */
 export async function call(cluster, path, body, limit, stop) {
-  const elapsed = stopwatch(), done = new AbortController();
+  const elapsed = stopwatch(), done = new AbortController(), open = new Set();
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
   setMaxListeners(1000, signal); // Each recent attempt has a timer.
-  const init = {...cluster.init, method: body ? "POST" : "GET", headers: new Headers(cluster.init?.headers), signal};
+  const init = {...cluster.init, method: body ? "POST" : "GET", headers: new Headers(cluster.init?.headers)};
   init.headers.set("Content-Type", "application/json");
   const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
   let /** @type {any} */ reply, lastError, problem = "", attempts = 0, unsent = 0;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch(); // A lease counts from the moment at which its request was sent.
     const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
-    const request = {...init, body: JSON.stringify(body)}, round = Math.ceil(number / cluster.endpoints.length);
+    const own = new AbortController(); // In Node.js 18, `fetch` warns if a hundred requests have shared a signal.
+    open.add(own);
+    const request = {...init, body: JSON.stringify(body), signal: own.signal}, round = Math.ceil(number / cluster.endpoints.length);
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
       const {status, ok} = response;
       // A holder does not give up its lease because of the limits or the settings of one node or proxy.
@@ -105,7 +107,7 @@ export async function call(cluster, path, body, limit, stop) {
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
       if (!signal.aborted) cluster.problem = problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
       return sleep(100);
-    });
+    }).finally(() => open.delete(own));
     // Reads and renewals do not disturb each other. Any other attempt takes the session away from the previous one.
     const mayOverlap = !body || path === "leases/renew";
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
@@ -114,6 +116,7 @@ export async function call(cluster, path, body, limit, stop) {
     await Promise.race([attempt, sleep(timeout, null, {signal}).catch(() => {})]);
   }
   done.abort();
+  for (const own of open) own.abort();
   if (!reply) throw stop?.reason ?? outage(problem, lastError);
   if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts: attempts - unsent});
   return reply;
