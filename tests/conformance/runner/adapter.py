@@ -45,6 +45,8 @@ class Adapter:
             greeting = []
         self.unsupported = frozenset(greeting[1:])
         self.speaks_http = greeting[:1] == ["ready-http"]
+        if self.speaks_http and api_ports.http_proxy:  # The proxy keeps the credentials with which it has started.
+            self.unsupported |= {"reload"}
         if self.speaks_http:
             api_ports.enable()
         if greeting[:1] not in (["ready"], ["ready-http"]) or not self.unsupported <= FEATURES:
