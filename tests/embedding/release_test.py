@@ -120,7 +120,8 @@ class Release(unittest.TestCase):
         output = run(shutil.which("unshare"), "--pid", "--mount-proc", "--kill-child", shutil.which("bash"), "-ec", script,
                      cwd=folder, env={"PATH": str(prefix / "bin"), "TZ": zone})
         self.assertEqual(output.count("report sent"), 1, output)
-        for name in ("share/doc/lockd/docs/install.md", "share/lockd/lockd.service", "share/lockd/lockd.conf"):
+        for name in ("share/doc/lockd/docs/install.md", "share/lockd/lockd.service", "share/lockd/lockd.conf",
+                     "bin/lockd-restore-drill"):
             self.assertTrue((prefix / name).is_file(), name)
 
     def test_hosts_file_and_aarch64_among_x86_64(self):
