@@ -22,8 +22,8 @@
 
 namespace lockd::node {
 
-// Each part has a function `LocalTime NextWakeup(Timers)`. It returns when the part next has work of
-// that kind: a time that is not after `now` if it has some already, and kNeverLocal if it has none.
+// Each part has a function `LocalTime NextWakeup(Timers)`. It returns when the part next has work
+// of that kind: a time that is not after `now` if it has some already, or kNeverLocal.
 enum class Timers : uint8_t {
   kEveryTurn,     // asked after every loop iteration
   kHousekeeping,  // asked only after housekeeping has run (housekeeping.h)

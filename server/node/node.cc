@@ -29,6 +29,7 @@ struct Node::Impl {
         snapshots(context, peers, health, clients.links(), clients.gate(), log, std::move(kept)),
         replication(context, housekeeping, peers, health, clients, snapshots) {}
 
+  void RunPhases();
   [[nodiscard]] LocalTime NextWakeup(Timers timers) const {
     return std::min({peers.NextWakeup(timers), health.NextWakeup(timers),
                      clients.NextWakeup(timers), snapshots.NextWakeup(timers),
@@ -57,58 +58,48 @@ Node::~Node() = default;
 
 // ---- The loop iteration
 
-void Node::OnTime(LocalTime now, WallTime wall_now) {
-  // The conditions of a phase.
-  constexpr unsigned kAlways = 0;
-  constexpr unsigned kMember = 1;     // Peers::participates()
-  constexpr unsigned kHousekeep = 2;  // Housekeeping::are_due()
-  struct Phase {
-    unsigned conditions;
-    void (*run)(Impl& n);
-  };
-  // The order of the kinds of Work (turn_budget.h) follows this one.
-  // clang-format off
-  static constexpr Phase kPhases[] = {
-      // Time passes first, so that no entry is stamped with a time before its commands arrived.
-      {kAlways,              [](Impl& n) { n.clients.BeginTurn(); }},
-      {kAlways,              [](Impl& n) { n.peers.ExitIfExcluded(); }},
-      {kAlways,              [](Impl& n) { n.replication.BeginTurn(); }},
-      // These give Raft work: disconnects, a received snapshot, or a transfer for a slow disk.
-      {kHousekeep,           [](Impl& n) { n.clients.CheckConnections(); }},
-      {kHousekeep | kMember, [](Impl& n) { if (n.snapshots.ContinueReceiving(n.context.now))
-                                             n.replication.OnStateReplaced(); }},
-      {kHousekeep | kMember, [](Impl& n) { n.health.CheckDisk(n.replication.write_age_ns()); }},
-      {kHousekeep | kMember, [](Impl& n) { n.replication.Housekeep(); }},
-      // Only this phase proposes, writes and applies entries. All later ones see the new state.
-      {kMember,              [](Impl& n) { n.replication.Pump(); }},
-      {kMember,              [](Impl& n) { n.snapshots.ContinueTaking(n.context.now); }},
-      // The findings come before the hellos that carry them.
-      {kAlways,              [](Impl& n) { n.peers.PublishProgress(); }},
-      {kAlways,              [](Impl& n) { n.health.PublishDiskState(); }},
-      {kHousekeep | kMember, [](Impl& n) { n.health.Housekeep(); }},
-      {kHousekeep | kMember, [](Impl& n) { n.clients.ScanHolds(); }},
-      {kHousekeep,           [](Impl& n) { n.peers.Housekeep(n.replication.obstacle()); }},
-      {kHousekeep,           [](Impl& n) { n.clients.CheckSoleVoter(); }},
-      {kHousekeep,           [](Impl& n) { n.housekeeping.OnDone(
-                                               n.NextWakeup(Timers::kHousekeeping)); }},
-      // Replies come last: errors can name the new leader, and reads get what budget is left.
-      {kAlways,              [](Impl& n) { n.replication.EndTurn(); }},
-      {kAlways,              [](Impl& n) { n.clients.EndTurn(n.snapshots.receiving_index()); }},
-  };
-  // clang-format on
+// The kinds of Work (turn_budget.h) are in the same order.
+void Node::Impl::RunPhases() {
+  housekeeping.BeginTurn(context.now);
+  const bool is_due = housekeeping.are_due();
+  const bool is_member = peers.participates();
 
-  NodeContext& context = impl_->context;
-  LOCKD_CHECK(now >= context.now, "the monotonic clock went back from ", context.now.value(),
-              " to ", now.value());
-  context.now = now;
-  context.wall_now = wall_now;
-  impl_->housekeeping.BeginTurn(now);
-  const unsigned met = (impl_->peers.participates() ? kMember : kAlways) |
-                       (impl_->housekeeping.are_due() ? kHousekeep : kAlways);
-  for (const Phase& phase : kPhases) {
-    if ((phase.conditions & met) == phase.conditions) phase.run(*impl_);
-  }
+  // Time passes first, so that no entry is stamped with a time before its commands arrived.
+  clients.BeginTurn();
+  peers.ExitIfExcluded();
+  replication.BeginTurn();
+
+  // These give Raft work: disconnects, a received snapshot, or a transfer for a slow disk.
+  if (is_due) clients.CheckConnections();
+  if (is_due && is_member) replication.InstallReceivedSnapshot();
+  if (is_due && is_member) health.CheckDisk(replication.write_age_ns());
+  if (is_due && is_member) replication.Housekeep();
+
+  // Only the pump proposes, writes and applies entries. All later phases see the new state.
+  if (is_member) replication.Pump();
+  if (is_member) snapshots.ContinueTaking(context.now);
+
+  // The findings come before the hellos that carry them.
+  peers.PublishProgress();
+  health.PublishDiskState();
+  if (is_due && is_member) health.Housekeep();
+  if (is_due && is_member) clients.ScanHolds();
+  if (is_due) peers.Housekeep(replication.obstacle());
+  if (is_due) clients.CheckSoleVoter();
+  if (is_due) housekeeping.OnDone(NextWakeup(Timers::kHousekeeping));
+
+  // Replies come last: errors can name the new leader, and reads get what budget is left.
+  replication.EndTurn();
+  clients.EndTurn(snapshots.receiving_index());
   context.budget.EndTurn();
+}
+
+void Node::OnTime(LocalTime now, WallTime wall_now) {
+  LOCKD_CHECK(now >= impl_->context.now, "the monotonic clock went back from ",
+              impl_->context.now.value(), " to ", now.value());
+  impl_->context.now = now;
+  impl_->context.wall_now = wall_now;
+  impl_->RunPhases();
 }
 
 void Node::TakeActions(NodeActions* actions) {

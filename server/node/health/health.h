@@ -36,8 +36,8 @@
 
 namespace lockd::node {
 
-// SteadyProblems keeps the problems that compare a value with a threshold from flapping. Alerts need
-// that, because they fire only if a problem lasts.
+// SteadyProblems keeps the problems that compare a value with a threshold from flapping. Alerts
+// need that, because they fire only if a problem lasts.
 //
 // A problem normally ends with its cause. If it returns within kMemoryMs, it stays until its cause
 // has been absent for kHoldMs.

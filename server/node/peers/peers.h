@@ -65,8 +65,8 @@ class Peers {
   void ExitIfExcluded();
   // Updates what the hellos say about this node's log.
   void PublishProgress();
-  // Times out, greets and dials. Logs why this node is not an active member yet, whenever the reason
-  // changes. `obstacle` is a further such reason, or empty.
+  // Times out, greets and dials. Logs why this node is not an active member yet, whenever the
+  // reason changes. `obstacle` is a further such reason, or empty.
   void Housekeep(const std::string& obstacle);
   [[nodiscard]] LocalTime NextWakeup(Timers timers) const;
 

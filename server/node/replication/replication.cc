@@ -236,7 +236,8 @@ void Replication::Apply(const raft::Entry& entry) {
   clients_.RecordChanges(entry.index, &result);
 }
 
-void Replication::OnStateReplaced() {
+void Replication::InstallReceivedSnapshot() {
+  if (!snapshots_.ContinueReceiving(context_.now)) return;
   committed_.clear();
   health_.digests().OnStateReplaced();
   clients_.OnStateReplaced();

@@ -72,13 +72,13 @@ class Replication {
   void OnReadDone(storage::LogReadDone done);
   // Takes a chunk of the snapshot to start from. Requires `context.is_loading`.
   void OnSnapshotRead(const storage::SnapshotJobDone& done);
-  // A snapshot from the leader has replaced the state.
-  void OnStateReplaced();
   void OnStop();
 
   // -- The loop iteration --
   // Advances the cluster time and Raft's ticks.
   void BeginTurn();
+  // Replaces the state if a snapshot from the leader is complete.
+  void InstallReceivedSnapshot();
   // Measures delays, and acts on the choice of the leader and on the members' feature levels.
   void Housekeep();
   // Applies, proposes and carries out Raft's output until Raft has nothing more to do.

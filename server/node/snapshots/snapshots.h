@@ -1,6 +1,6 @@
-// Snapshots: the part of a node that owns the snapshot files. It coordinates four activities: taking
-// a snapshot, sending one to a follower, receiving one from the leader, and reading one out as a
-// backup. Loading the snapshot at start-up is the job of Startup.
+// Snapshots: the part of a node that owns the snapshot files. It coordinates four activities:
+// taking a snapshot, sending one to a follower, receiving one from the leader, and reading one out
+// as a backup. Loading the snapshot at start-up is the job of Startup.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_SNAPSHOTS_SNAPSHOTS_H_
