@@ -58,6 +58,7 @@ var CONFIRM_MS = 1e4;
 var RETRY_MS = 500;
 var CONNECT_MS = 100;
 var WAITERS_MAX = 32;
+var BATCH = 8;
 var RELEASE_MS = 1e4;
 var BACKGROUND_MS = 15e3;
 var OPTIONAL = ["confirm_within_ms", "poll_ms"];
@@ -139,8 +140,16 @@ async function call(cluster, path, body, limit, stop) {
   if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), { attempts: attempts - unsent });
   return reply;
 }
+var nextCycle = import_promises2.setImmediate;
+var paced = 0;
+var lastBatch = Promise.resolve();
+function pace() {
+  if (++paced % BATCH === 0) lastBatch = lastBatch.then(() => nextCycle());
+  return lastBatch;
+}
 async function awaitGrant(cluster, body, limit, cancel) {
   for (let isQueued = false; ; ) {
+    await pace();
     try {
       const reply = await call(cluster, "leases", body, limit(), cancel);
       if (!reply.waiting) return reply;
@@ -453,7 +462,7 @@ var import_promises3 = require("node:timers/promises");
 var KEEP_PERIODS = 3;
 var KEEP_MS_MAX = 31 * 24 * 3600 * 1e3;
 var EARLY_MS_MAX = 500;
-var STALE_PROBE_MS = 11e3;
+var MARK_WAIT_MS = 11e3;
 var unusedLocks = /* @__PURE__ */ new WeakSet();
 function periodOf({ everyMs, period, keepMs }, now) {
   check(
@@ -474,7 +483,8 @@ async function touch(client, name, options) {
 async function mark(client, lock, marker, keep) {
   while (lock.held()) {
     try {
-      return await touch(client, marker, { atLeastMs: keep, waitMs: STALE_PROBE_MS });
+      if (await touch(client, marker, { atLeastMs: keep, waitMs: MARK_WAIT_MS })) return true;
+      if (!await touch(client, marker, { mode: "shared" })) return false;
     } catch (error) {
       if (error?.code !== "unavailable") throw error;
     }

@@ -6,7 +6,7 @@ import {setMaxListeners} from "node:events";
 import http from "node:http";
 import https from "node:https";
 import {text} from "node:stream/consumers";
-import {setTimeout as sleep} from "node:timers/promises";
+import {setImmediate, setTimeout as sleep} from "node:timers/promises";
 
 /** @typedef {(url: string, init: RequestInit & {headers: Headers}, round: number, agent?: https.Agent) => Promise<Response>} Send */
 /** @typedef {{last?: number, problem?: string, unanswered?: number, queues?: Map<string, Set<AbortController>>}} State of the calls */
@@ -22,6 +22,7 @@ const CONFIRM_MS = 10_000; // how long a caller that vanishes during its wait ca
 const RETRY_MS = 500; // Behind a load balancer, several attempts in a row can reach one frozen node.
 const CONNECT_MS = 100; // Each overlapping attempt opens a connection. A TLS handshake can take this long on a busy machine.
 const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds would leave no time for the holder's renewals.
+const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
 const RELEASE_MS = 10_000; // how long the retries of a release keep the process alive
 const BACKGROUND_MS = 15_000; // between later retries. After an abort, `fetch` can keep the process alive for 10 s.
 const OPTIONAL = ["confirm_within_ms", "poll_ms"]; // An older cluster refuses these by name.
@@ -122,12 +123,22 @@ export async function call(cluster, path, body, limit, stop) {
   return reply;
 }
 
+const nextCycle = setImmediate; // A test may replace it later, and a fake that never fires would stop every acquire.
+let paced = 0, lastBatch = Promise.resolve();
+
+/** Spreads a crowd of requests over cycles of the event loop, so that a renewal need not wait for all of them. */
+function pace() {
+  if (++paced % BATCH === 0) lastBatch = lastBatch.then(() => nextCycle());
+  return lastBatch;
+}
+
 /**
  * Repeats a request until it is granted or fails. Removes the optional members that the cluster lacks from `body`.
  * @type {(cluster: Cluster, body: LockRequest, limit: () => number, cancel?: AbortSignal) => Promise<any>}
  */
 async function awaitGrant(cluster, body, limit, cancel) {
   for (let isQueued = false; ;) {
+    await pace();
     try {
       const reply = await call(cluster, "leases", body, limit(), cancel);
       if (!reply.waiting) return reply;

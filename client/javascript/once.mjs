@@ -9,7 +9,7 @@ const KEEP_PERIODS = 3;
 const KEEP_MS_MAX = 31 * 24 * 3600 * 1000;
 // Schedulers can fire early. A call this close to the next period, and in the last tenth of its own, belongs to the next one.
 const EARLY_MS_MAX = 500;
-const STALE_PROBE_MS = 11_000; // The probe of a dead caller is a lease of its own, which can outlive the job's lock.
+const MARK_WAIT_MS = 11_000; // between checks of whether probes block the marker, or another replica has written it
 
 /** @type {WeakSet<Lock>} the locks whose job has not started */
 export const unusedLocks = new WeakSet();
@@ -38,13 +38,15 @@ async function touch(client, name, options) {
 }
 
 /**
- * Writes the marker. During an outage, it keeps trying for as long as the lock is held.
+ * Writes the marker, and keeps trying for as long as the lock is held. A probe is a lease of its own, which stays for its
+ * TTL if its caller has died or its release has failed.
  * @type {(client: Client, lock: Lock, marker: string, keep: number) => Promise<boolean>}
  */
 async function mark(client, lock, marker, keep) {
   while (lock.held()) {
     try {
-      return await touch(client, marker, {atLeastMs: keep, waitMs: STALE_PROBE_MS});
+      if (await touch(client, marker, {atLeastMs: keep, waitMs: MARK_WAIT_MS})) return true;
+      if (!await touch(client, marker, {mode: "shared"})) return false;
     } catch (/** @type {any} */ error) {
       if (error?.code !== "unavailable") throw error;
     }

@@ -121,6 +121,21 @@ class Example(SharedClusterTest):
             }
         """, ttl_ms=10_000))
 
+    def test_a_renewal_overtakes_a_crowd_of_requests_for_different_locks(self) -> None:
+        self.finish(self.start("""
+            let sent = 0;
+            globalThis.fetch = async (url) => {
+              await new Promise(setImmediate);
+              return url.endsWith("/renew") ? new Response("{}") : (sent++, new Response('{"error": "busy"}', {status: 409}));
+            };
+            const crowd = Array.from({length: 600}, (_, index) =>
+              assert.rejects(withLock(cluster, {name: `${name}/${index}`, wait_ms: -1}, assert.fail), {code: "busy"}));
+            await new Promise(setImmediate);
+            await call(cluster, "leases/renew", {lease: "x"}, 60_000);
+            assert(sent < 100, `${sent} requests came first`);
+            await Promise.all(crowd);
+        """, endpoints=self.cluster.apis[:1]))
+
     def test_a_lock_survives_an_outage_of_six_seconds_that_begins_with_a_renewal(self):
         """After 3 s of silence, TCP can take as long again to resend. Only the timers and the outage move the clocks."""
         self.finish(self.start("""

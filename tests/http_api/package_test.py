@@ -130,9 +130,8 @@ class Package(SharedClusterTest):
             const {fetch} = globalThis, first = await client.lock(name), secrets = new Set();
             globalThis.fetch = (url, init) => (url.endsWith("/leases") && secrets.add(JSON.parse(init.body).secret), fetch(url, init));
             const crowd = Array.from({length: 100}, () => client.withLock(name, () => {}));
-            await client.leader(name);
-            assert.equal(secrets.size, 32);
             assert.equal(await client.tryLock(name), null);
+            assert.equal(secrets.size, 32 + 1);
             await assert.rejects(client.lock(name, {waitMs: 50}), {code: "busy"});
             await assert.rejects(client.lock(name, {signal: AbortSignal.timeout(50)}), {name: "TimeoutError"});
             await client.withLock(`${name}/other`, () => {});
@@ -152,6 +151,11 @@ class Package(SharedClusterTest):
             await early;
             await Promise.all(readers.map((lock) => lock.release()));
             await (await last).release();""")
+
+    def test_fake_timers_do_not_stop_acquires(self) -> None:
+        self.run_program("""
+            (await import("node:timers/promises")).default.setImmediate = () => new Promise(() => {});
+            for (let count = 0; count < 20; count++) await client.withLock(name, () => {});""")
 
     def test_names_and_values_mean_the_same_as_in_other_clients(self):
         texts = [self.name + text for text in ("out\\x64", "\\", "Å/../ +%\n😀")]
@@ -249,6 +253,29 @@ class Package(SharedClusterTest):
             const options = {period: "p", keepMs: 600_000}, probe = await client.lock(`${name}/done/p`, {mode: "shared"});
             assert(await client.once(name, () => setTimeout(probe.release, 300), options));
             await assert.rejects(client.once(name, assert.fail, {...options, period: "q", maxHoldMs: 1}), {code: "unavailable"});""")
+
+    def test_once_marks_the_period_however_long_its_own_probe_stays(self) -> None:
+        """The release of the probe is lost, as in an outage, until the first wait for the marker has ended."""
+        self.run_program("""
+            const {fetch} = globalThis, options = {period: "p", keepMs: 600_000};
+            const hasty = new Client({endpoints: ENDPOINT, ttlMs: 60_000, timeoutMs: 3000, log: () => {}});
+            let isBack = false, endOutage;
+            const back = new Promise((resolve) => (endOutage = resolve));
+            globalThis.fetch = async (url, init) => {
+              const body = JSON.parse(init.body);
+              if (url.endsWith("/release")) await back;
+              if (isBack || !body.at_least_ms) return fetch(url, init);
+              isBack = true;
+              return fetch(url, {...init, body: JSON.stringify({...body, wait_ms: 0, poll_ms: undefined})}).finally(endOutage);
+            };
+            assert(await hasty.once(name, () => {}, options));
+            assert(!await hasty.once(name, assert.fail, options));""".replace("ENDPOINT", f'"http://{self.cluster.apis[0]}"'))
+
+    def test_once_does_not_wait_for_the_end_of_a_marker_that_another_replica_has_written(self) -> None:
+        self.run_program("""
+            const {fetch} = globalThis, mark = () => client.withLock(`${name}/done/p`, () => {}, {atLeastMs: 600_000});
+            globalThis.fetch = (url, init) => fetch(url, {...init, body: init.body?.replace(/"wait_ms":\\d+/, '"wait_ms":1')});
+            await assert.rejects(client.once(name, mark, {period: "p", keepMs: 600_000}), {code: "lost", message: /not marked/});""")
 
     def test_a_generator_does_not_count_as_work(self) -> None:
         self.run_program("""
