@@ -462,7 +462,8 @@ var import_promises3 = require("node:timers/promises");
 var KEEP_PERIODS = 3;
 var KEEP_MS_MAX = 31 * 24 * 3600 * 1e3;
 var EARLY_MS_MAX = 500;
-var MARK_WAIT_MS = 11e3;
+var PROBE_MS = 1e4;
+var STALE_PROBE_MS = PROBE_MS + 1e3;
 var unusedLocks = /* @__PURE__ */ new WeakSet();
 function periodOf({ everyMs, period, keepMs }, now) {
   check(
@@ -483,8 +484,7 @@ async function touch(client, name, options) {
 async function mark(client, lock, marker, keep) {
   while (lock.held()) {
     try {
-      if (await touch(client, marker, { atLeastMs: keep, waitMs: MARK_WAIT_MS })) return true;
-      if (!await touch(client, marker, { mode: "shared" })) return false;
+      return await touch(client, marker, { atLeastMs: keep, waitMs: STALE_PROBE_MS });
     } catch (error) {
       if (error?.code !== "unavailable") throw error;
     }
@@ -503,7 +503,7 @@ async function once(client, name, job, options) {
   let hasStarted = false;
   const runUnlessDone = async (lock) => {
     unusedLocks.add(lock);
-    if (!await touch(client, marker, { mode: "shared", atLeastMs: 0, signal: options.signal })) return false;
+    if (!await touch(client, marker, { mode: "shared", atLeastMs: 0, maxHoldMs: PROBE_MS, signal: options.signal })) return false;
     if (age + elapsed() >= keep) {
       throw failure("too_late", `the job did not run, because the marker ${marker} may have expired; raise keepMs`);
     }

@@ -9,7 +9,9 @@ const KEEP_PERIODS = 3;
 const KEEP_MS_MAX = 31 * 24 * 3600 * 1000;
 // Schedulers can fire early. A call this close to the next period, and in the last tenth of its own, belongs to the next one.
 const EARLY_MS_MAX = 500;
-const MARK_WAIT_MS = 11_000; // between checks of whether probes block the marker, or another replica has written it
+// A probe is a lease of its own. If its caller dies or its release fails, it blocks the marker until this maximum hold ends.
+const PROBE_MS = 10_000;
+const STALE_PROBE_MS = PROBE_MS + 1000;
 
 /** @type {WeakSet<Lock>} the locks whose job has not started */
 export const unusedLocks = new WeakSet();
@@ -38,15 +40,13 @@ async function touch(client, name, options) {
 }
 
 /**
- * Writes the marker, and keeps trying for as long as the lock is held. A probe is a lease of its own, which stays for its
- * TTL if its caller has died or its release has failed.
+ * Writes the marker. During an outage, it keeps trying for as long as the lock is held.
  * @type {(client: Client, lock: Lock, marker: string, keep: number) => Promise<boolean>}
  */
 async function mark(client, lock, marker, keep) {
   while (lock.held()) {
     try {
-      if (await touch(client, marker, {atLeastMs: keep, waitMs: MARK_WAIT_MS})) return true;
-      if (!await touch(client, marker, {mode: "shared"})) return false;
+      return await touch(client, marker, {atLeastMs: keep, waitMs: STALE_PROBE_MS});
     } catch (/** @type {any} */ error) {
       if (error?.code !== "unavailable") throw error;
     }
@@ -74,7 +74,7 @@ export async function once(client, name, job, options) {
   const runUnlessDone = async (/** @type {Lock} */ lock) => {
     unusedLocks.add(lock);
     // A node that is too old to write the marker refuses atLeastMs here, before the job runs.
-    if (!await touch(client, marker, {mode: "shared", atLeastMs: 0, signal: options.signal})) return false;
+    if (!await touch(client, marker, {mode: "shared", atLeastMs: 0, maxHoldMs: PROBE_MS, signal: options.signal})) return false;
     if (age + elapsed() >= keep) {
       throw failure("too_late", `the job did not run, because the marker ${marker} may have expired; raise keepMs`);
     }

@@ -254,19 +254,15 @@ class Package(SharedClusterTest):
             assert(await client.once(name, () => setTimeout(probe.release, 300), options));
             await assert.rejects(client.once(name, assert.fail, {...options, period: "q", maxHoldMs: 1}), {code: "unavailable"});""")
 
-    def test_once_marks_the_period_however_long_its_own_probe_stays(self) -> None:
-        """The release of the probe is lost, as in an outage, until the first wait for the marker has ended."""
+    def test_once_marks_the_period_although_the_release_of_its_probe_is_lost(self) -> None:
         self.run_program("""
             const {fetch} = globalThis, options = {period: "p", keepMs: 600_000};
             const hasty = new Client({endpoints: ENDPOINT, ttlMs: 60_000, timeoutMs: 3000, log: () => {}});
-            let isBack = false, endOutage;
-            const back = new Promise((resolve) => (endOutage = resolve));
+            let probe;
             globalThis.fetch = async (url, init) => {
-              const body = JSON.parse(init.body);
-              if (url.endsWith("/release")) await back;
-              if (isBack || !body.at_least_ms) return fetch(url, init);
-              isBack = true;
-              return fetch(url, {...init, body: JSON.stringify({...body, wait_ms: 0, poll_ms: undefined})}).finally(endOutage);
+              const {lease} = JSON.parse(init.body);
+              if (url.endsWith("/release") && lease === (probe ??= lease)) throw new TypeError("fetch failed");
+              return fetch(url, init);
             };
             assert(await hasty.once(name, () => {}, options));
             assert(!await hasty.once(name, assert.fail, options));""".replace("ENDPOINT", f'"http://{self.cluster.apis[0]}"'))
