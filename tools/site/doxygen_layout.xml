@@ -5,6 +5,13 @@
     <tab type="classlist" title="Classes"/>
     <tab type="namespacelist" title="Namespaces"/>
   </navindex>
+  <class>
+    <includes/>
+    <detaileddescription title="Overview"/>
+    <memberdecl><publictypes/><publicmethods/><publicstaticmethods/><publicattributes/><publicstaticattributes/><friends/></memberdecl>
+    <memberdef><typedefs/><enums/><constructors/><functions/><related/><variables/></memberdef>
+    <allmemberslink/>
+  </class>
   <file>
     <detaileddescription title="Overview"/>
     <memberdecl><classes/><defines/><typedefs/><enums/><functions/><variables/></memberdecl>
