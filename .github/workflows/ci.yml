@@ -3,6 +3,8 @@ name: CI
 
 on:
   push:
+    branches: ["**"]
+  workflow_call: # for the push of a tag, from release.yml
   pull_request:
   schedule:
     - cron: "17 2 * * *"

@@ -11,6 +11,11 @@ defaults:
     shell: bash
 
 jobs:
+  test:
+    uses: ./.github/workflows/ci.yml
+    permissions:
+      contents: read
+
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
@@ -73,7 +78,7 @@ jobs:
           retention-days: 30
 
   publish:
-    needs: build
+    needs: [test, build]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

@@ -121,6 +121,11 @@ class Ci(unittest.TestCase):
             done = subprocess.run(["bash", "-ec", check], cwd=ROOT, env=os.environ | {"GITHUB_REF_NAME": tag}, capture_output=True)
             self.assertEqual(done.returncode, status, tag)
 
+    def test_a_release_is_published_only_after_the_default_job_and_its_build(self):
+        jobs = workflow("release")
+        self.assertCountEqual(jobs["publish"]["needs"], ["test", "build"])
+        self.assertEqual(jobs["test"]["uses"], "./.github/workflows/ci.yml")
+
     def test_the_jobs_of_a_release_build_every_part(self):
         refusal = subprocess.run([ROOT / "tools/release", "nothing"], text=True, capture_output=True)
         self.assertEqual(refusal.returncode, 2)
