@@ -14,7 +14,7 @@ theme:
   icon: {logo: material/lock}
   favicon: site/icon.svg
   palette: {primary: blue grey, accent: blue}
-  features: [navigation.tabs, navigation.top, search.highlight]
+  features: [navigation.tabs, navigation.top, search.highlight, toc.integrate]
 extra_css: [site/manual.css]
 
 markdown_extensions:
@@ -31,7 +31,7 @@ nav:
       - tutorial.md
       - concepts.md
       - lockctl: lockctl.md
-      - scheduled-jobs.md
+      - Scheduled jobs: scheduled-jobs.md
       - recipes.md
       - fencing.md
       - Comparison: comparison.md

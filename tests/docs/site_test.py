@@ -1,5 +1,6 @@
 """Builds the site, and checks what a reader gets. It needs `tools/install_packages site`."""
 import json
+import os
 import re
 import subprocess
 import unittest
@@ -11,6 +12,7 @@ import yaml
 
 ROOT = Path(__file__).resolve().parents[2]
 SITE = ROOT / "build/site"
+REPOSITORY = "https://example.org/lockd"
 
 
 class Page(HTMLParser):
@@ -52,7 +54,7 @@ def broken_links(pages):
 class Site(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        subprocess.run(["mkdocs", "build", "--strict"], cwd=ROOT, check=True)
+        subprocess.run(["mkdocs", "build", "--strict"], cwd=ROOT, env=os.environ | {"REPO_URL": REPOSITORY}, check=True)
         cls.pages = {path: Page(path) for path in SITE.rglob("*.html")}
         cls.manual = {path: page for path, page in cls.pages.items() if not path.is_relative_to(SITE / "cpp-reference")}
 
@@ -79,9 +81,13 @@ class Site(unittest.TestCase):
         for path, page in self.manual.items():
             self.assertEqual(re.findall(r"(?m)^ *(?:- |\d+\. |\|).*|.*(?:```|\]\().*", page.prose), [], path)
 
-    def test_the_search_finds_a_flag(self):
+    def test_the_downloads_link_to_the_releases_of_the_repository(self):
+        self.assertIn(f"{REPOSITORY}/releases", self.pages[SITE / "install.html"].links)
+
+    def test_the_search_finds_a_flag_and_a_class(self):
         entries = json.loads((SITE / "search/search_index.json").read_text())["docs"]
         self.assertIn("reference/lockd.html", [entry["location"] for entry in entries if "--data-dir" in entry["text"]])
+        self.assertIn("reference/cpp-api.html#classes", [entry["location"] for entry in entries if "DistributedLock" in entry["text"]])
 
     def test_the_cpp_reference_has_the_comments_of_the_headers(self):
         for name, comment in (("distributed__lock_8h", "A DistributedLock is one hold"),  # at the top of a file

@@ -27,6 +27,7 @@ LIST_ITEM = re.compile(r"(- |\d+\. )")
 
 log = logging.getLogger("mkdocs.hooks")
 header_pages: dict[Path, str] = {}
+class_pages: dict[str, str] = {}
 
 
 def public_headers() -> list[Path]:
@@ -41,8 +42,12 @@ def run_doxygen() -> None:
     settings = f'@INCLUDE = tools/site/Doxyfile\nINPUT = {inputs}\nOUTPUT_DIRECTORY = "{GENERATED}"\nGENERATE_TAGFILE = "{GENERATED}/tags.xml"'
     if subprocess.run(["doxygen", "-"], input=settings, text=True, cwd=ROOT).returncode != 0:
         raise PluginError("doxygen could not make the C++ reference")
-    for entry in ElementTree.parse(GENERATED / "tags.xml").iterfind("compound[@kind='file']"):
-        header_pages[Path(entry.findtext("path", ""), entry.findtext("name", ""))] = f"cpp-reference/{entry.findtext('filename')}"
+    for entry in ElementTree.parse(GENERATED / "tags.xml").iterfind("compound"):
+        name, page = entry.findtext("name", ""), f"cpp-reference/{entry.findtext('filename')}"
+        if entry.get("kind") == "file":
+            header_pages[Path(entry.findtext("path", ""), name)] = page
+        elif entry.get("kind") in ("class", "struct"):
+            class_pages[name.removeprefix("lockd::")] = page
 
 
 def add(files: Files, config: Any, folder: Path, name: str) -> str:
@@ -129,4 +134,9 @@ def on_files(files: Files, config: Any) -> Files:
 
 
 def on_page_markdown(markdown: str, page: Page, config: Any, files: Files) -> str:
-    return "\n".join(line if is_code else with_site_links(line, page, files, config) for line, is_code in from_commonmark(markdown))
+    text = "\n".join(line if is_code else with_site_links(line, page, files, config) for line, is_code in from_commonmark(markdown))
+    if page.file.src_uri == "install.md" and config.repo_url:
+        text = text.replace("*Releases* page", f"[Releases page]({config.repo_url.rstrip('/')}/releases)")
+    if page.file.src_uri == "reference/cpp-api.md":  # The search does not read Doxygen's pages.
+        text += "\n\n## Classes\n\n" + " · ".join(f"[`{name}`](../{target})" for name, target in sorted(class_pages.items()))
+    return text
