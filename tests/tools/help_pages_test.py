@@ -96,8 +96,10 @@ class HelpPagesTest(unittest.TestCase):
                   "-P", Path(__file__).parents[2] / "tools/cmake/ManPage.cmake")
         text = page.read_text().replace("\\-", "-")
         self.assertEqual([command for command in commands() if f"\nUsage: lockctl {command} [" not in text], [])
+        self.assertCountEqual(re.findall(r'^\.SH "lockctl (.*)"$', text, re.MULTILINE), commands())
+        self.assertEqual(text.count("\nTLS and authentication:\n"), 1)
         # troff must not mistake a line of the help for a request.
-        self.assertEqual(re.findall(r"^[.'](\w*)", text, re.MULTILINE), ["TH", "SH", "SH", "in", "nf"])
+        self.assertEqual(re.findall(r"^[.'](\w*)", text, re.MULTILINE), ["TH", "SH", *["SH", "in", "nf"] * (1 + len(commands()))])
 
 
 unittest.main()

@@ -3,11 +3,15 @@
 #include <CLI/CLI.hpp>
 #include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "server/config/help_text.h"
 #include "tools/cli/usage_errors.h"
 
@@ -101,12 +105,20 @@ std::unique_ptr<CLI::App> NewProgram(const std::string& name, const std::string&
 }
 
 std::string FullHelp(const CLI::App& app) {
-  std::vector<std::string> pages;
+  const auto paragraphs_of = [](const std::string& help) -> std::vector<std::string> {
+    return absl::StrSplit(absl::StripTrailingAsciiWhitespace(help), "\n\n");
+  };
+  const std::vector<std::string> common = paragraphs_of(app.help());
+  std::vector<std::string> text = common;
+  text.emplace_back("The options above apply to every command below, unless it lists its own.");
   ForEachCommand(app, app.get_name(), [&](const CLI::App& command, const std::string& path) {
-    const size_t parent = path.rfind(' ');
-    pages.push_back(command.help(parent == std::string::npos ? "" : path.substr(0, parent)));
+    if (&command == &app) return;
+    text.push_back("# " + path);
+    for (std::string& paragraph : paragraphs_of(command.help(path.substr(0, path.rfind(' '))))) {
+      if (!absl::c_linear_search(common, paragraph)) text.push_back(std::move(paragraph));
+    }
   });
-  return absl::StrJoin(pages, "\n\n");
+  return absl::StrJoin(text, "\n\n") + "\n";
 }
 
 std::string BashCompletion(const CLI::App& app) {

@@ -15,7 +15,8 @@ namespace lockd::cli {
 [[nodiscard]] std::unique_ptr<CLI::App> NewProgram(const std::string& name,
                                                    const std::string& about);
 
-// Returns the help of the program followed by that of each command, for the man page.
+// Returns the text of the man page: the help of the program, and then, after a line such as
+// "# lockctl lock", what the help of each command adds to it.
 [[nodiscard]] std::string FullHelp(const CLI::App& app);
 
 // Return a completion script for the commands and flags of the program.

@@ -7,11 +7,11 @@ cmake_path(GET PROGRAM FILENAME name)
 string(REPLACE "\\" "\\e" text "${text}")
 string(REPLACE "-" "\\-" text "${text}")
 string(REGEX REPLACE "(^|\n)([.'])" "\\1\\\\&\\2" text "${text}")
+set(verbatim ".in 0\n.nf\n")
+string(REGEX REPLACE "\n\n# (${name} [^\n]*)\n\n" "\n.SH \"\\1\"\n${verbatim}" text "${text}")
 string(TOUPPER ${name} title)
 file(WRITE ${PAGE} ".TH ${title} ${SECTION} \"\" lockd
 .SH NAME
 ${name} \\- ${ABOUT}
 .SH DESCRIPTION
-.in 0
-.nf
-${text}")
+${verbatim}${text}")

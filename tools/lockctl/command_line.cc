@@ -77,8 +77,8 @@ constexpr char kAbout[] =
     "  lockctl raise-feature-level   finish an upgrade\n"
     "  lockctl token-floor           show a bound on the fencing tokens so far\n"
     "  lockctl raise-token-floor N   make all later fencing tokens greater than N\n\n"
-    "For the help of a command, run `lockctl help COMMAND`. The manual is in "
-    "/usr/share/doc/lockd/docs/lockctl.md.";
+    "For the help of a command, run `lockctl help COMMAND`. The manual is installed in "
+    "share/doc/lockd, under /usr or /usr/local. Start with docs/lockctl.md.";
 constexpr char kVersion[] = "lockctl " LOCKD_VERSION;
 constexpr char kStatuses[] =
     "Exit status (`lock`, `once`, `elect` and the lease commands have their own):\n"

@@ -51,7 +51,7 @@ constexpr char kLockNotes[] =
     "lockctl forwards signals to the command, except those that were ignored at the start (nohup). "
     "After a terminating signal, it keeps the lock until all descendants have ended. Ctrl-Z "
     "suspends the command and keeps the lock. In a systemd unit, set KillMode=mixed, or the "
-    "command gets TERM twice. For more, see /usr/share/doc/lockd/docs/lockctl.md.\n\n";
+    "command gets TERM twice. For more, see docs/lockctl.md in the manual.\n\n";
 
 constexpr char kModeGroup[] = "Modes and permits";
 constexpr char kRateGroup[] = "Rate limits";

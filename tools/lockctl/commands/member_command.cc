@@ -30,7 +30,7 @@ constexpr char kMemberAbout[] =
     "  lockctl member remove 2\n\n"
     "To replace a node, add the new one, wait until the list shows it as a voter, and remove the "
     "old one. A node that has lost its data directory cannot return under its old id: remove it, "
-    "and add its address again. See /usr/share/doc/lockd/docs/operations/members.md.";
+    "and add its address again. See docs/operations/members.md in the manual.";
 constexpr char kMemberStatuses[] =
     "Exit status:\n"
     "  0  success, or the change was already made\n"

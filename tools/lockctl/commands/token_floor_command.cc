@@ -26,7 +26,7 @@ constexpr char kRaiseTokenFloorAbout[] =
     "Use it before you move names here from another cluster. It never lowers the floor.\n\n"
     "The command needs feature level 3 and the right `members`. The exit status is 4 if TOKEN is "
     "ahead of the leader's clock, because the cluster could then grant lower tokens after a "
-    "restore. See /usr/share/doc/lockd/docs/operations/several-clusters.md.";
+    "restore. See docs/operations/several-clusters.md in the manual.";
 
 int RaiseAndPrintFloor(const Arguments& arguments, FencingToken token) {
   const auto floor = Await<absl::StatusOr<FencingToken>>(arguments, [&](Client& client, auto done) {
