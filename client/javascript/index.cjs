@@ -482,9 +482,10 @@ async function touch(client, name, options) {
   return lock !== null;
 }
 async function mark(client, lock, marker, keep) {
+  const write = () => touch(client, marker, { atLeastMs: keep, waitMs: STALE_PROBE_MS });
   while (lock.held()) {
     try {
-      return await touch(client, marker, { atLeastMs: keep, waitMs: STALE_PROBE_MS });
+      return await write() || lock.held() && await write();
     } catch (error) {
       if (error?.code !== "unavailable") throw error;
     }

@@ -44,9 +44,11 @@ async function touch(client, name, options) {
  * @type {(client: Client, lock: Lock, marker: string, keep: number) => Promise<boolean>}
  */
 async function mark(client, lock, marker, keep) {
+  const write = () => touch(client, marker, {atLeastMs: keep, waitMs: STALE_PROBE_MS});
   while (lock.held()) {
     try {
-      return await touch(client, marker, {atLeastMs: keep, waitMs: STALE_PROBE_MS});
+      // A probe does not age while the cluster is down, so it can outlast a wait that has spanned an outage.
+      return await write() || (lock.held() && await write());
     } catch (/** @type {any} */ error) {
       if (error?.code !== "unavailable") throw error;
     }

@@ -267,6 +267,20 @@ class Package(SharedClusterTest):
             assert(await hasty.once(name, () => {}, options));
             assert(!await hasty.once(name, assert.fail, options));""".replace("ENDPOINT", f'"http://{self.cluster.apis[0]}"'))
 
+    def test_once_marks_the_period_although_its_probe_outlasts_a_restart_of_the_cluster(self) -> None:
+        """The probe does not age while the cluster is down, so it is still there when the first wait for the marker ends."""
+        self.run_program("""
+            const {fetch} = globalThis, options = {period: "p", keepMs: 600_000};
+            const probe = await client.lock(`${name}/done/p`, {mode: "shared"});
+            globalThis.fetch = (url, init) => {
+              const body = JSON.parse(init.body);
+              if (!body.at_least_ms) return fetch(url, init);
+              globalThis.fetch = fetch;
+              return fetch(url, {...init, body: JSON.stringify({...body, wait_ms: 0, poll_ms: undefined})}).finally(probe.release);
+            };
+            assert(await client.once(name, () => {}, options));
+            assert(!await client.once(name, assert.fail, options));""")
+
     def test_once_does_not_wait_for_the_end_of_a_marker_that_another_replica_has_written(self) -> None:
         self.run_program("""
             const {fetch} = globalThis, mark = () => client.withLock(`${name}/done/p`, () => {}, {atLeastMs: 600_000});
