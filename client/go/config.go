@@ -169,7 +169,13 @@ func contains(list []string, value string) bool {
 	return false
 }
 
-// warn logs without blocking, so that a slow logger cannot delay a renewal.
-func (c *Config) warn(format string, args ...any) {
-	go c.Logf("lockd: "+format, args...)
+// warn logs without blocking, so that a slow logger cannot delay a renewal. It returns a channel
+// that is closed when the logger has returned.
+func (c *Config) warn(format string, args ...any) <-chan struct{} {
+	logged := make(chan struct{})
+	go func() {
+		defer close(logged)
+		c.Logf("lockd: "+format, args...)
+	}()
+	return logged
 }

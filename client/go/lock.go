@@ -11,6 +11,7 @@ import (
 
 const (
 	requeuePause = 50 * time.Millisecond
+	logWaitMax   = time.Second
 	enclosingMax = 64
 )
 
@@ -272,7 +273,13 @@ func (l *Lock) unlock(isUnused bool) error {
 		<-a.wake // A timer for each call would be slow, so the supervisor enforces the timeout.
 		c.mu.Lock()
 		if !a.isOver {
-			c.config.warn("the release of %q is not confirmed, and continues: %s", a.request.GetName(), c.describeOutage())
+			logged := c.config.warn("the release of %q is not confirmed, and continues: %s", a.request.GetName(), c.describeOutage())
+			c.mu.Unlock()
+			select { // The program may exit as soon as Unlock returns.
+			case <-logged:
+			case <-time.After(logWaitMax):
+			}
+			c.mu.Lock()
 		}
 	}
 	return a.err

@@ -377,15 +377,25 @@ func TestUnlockStopsWaitingAndTheReleaseContinues(t *testing.T) {
 	received[*pb.ReleaseRequest](t, node, 2)
 }
 
-func TestUnlockThatStopsWaitingIsLogged(t *testing.T) {
+// A program may exit as soon as Unlock returns. A logger that blocks must not block Unlock for ever.
+func TestUnlockThatStopsWaitingIsLoggedBeforeItReturns(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, replies[*pb.ReleaseRequest](silence))
 	warnings := countWarnings(node.client, `the release of "a" is not confirmed`)
+	count, end := node.client.config.Logf, make(chan struct{})
+	defer close(end)
+	node.client.config.Logf = func(format string, args ...any) {
+		time.Sleep(50 * time.Millisecond)
+		count(format, args...)
+		<-end
+	}
 	result := start(background, node.client, "a")
 	received[*pb.ReleaseRequest](t, node, 1)
 	node.suspend(node.client.config.Timeout)
 	expect(t, receive(t, result))
-	await(t, "the client warns", func() bool { return warnings.Load() == 1 })
+	if warnings.Load() != 1 {
+		t.Error("Unlock has returned before its warning")
+	}
 	breakConnection(node.client) // The repeated release gets a reply, for which Close waits.
 }
 
