@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import javax.net.ssl.SSLException;
@@ -95,9 +96,10 @@ final class Engine {
 
   /** Returns when the cluster has replied or the session has ended, or after a timeout. */
   void downgrade(HoldState hold) {
-    CompletableFuture<Void> done = new CompletableFuture<>();
+    CompletableFuture<CountDownLatch> done = new CompletableFuture<>();
     update(() -> hold.locks.downgrade(hold, done, now));
     wakeups.awaitUninterruptibly(done);
+    Threads.awaitWarning(done.join());
   }
 
   Reply.State readLock(LockRequest lock, long timeout) throws InterruptedException {

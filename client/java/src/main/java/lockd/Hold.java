@@ -113,7 +113,7 @@ public final class Hold implements AutoCloseable {
   public void close() {
     if (state.isClosed) return;
     release();
-    state.engine.wakeups.awaitUninterruptibly(state.released);
+    awaitRelease();
     state.throwIfLost();
   }
 
@@ -123,7 +123,10 @@ public final class Hold implements AutoCloseable {
    * @return a future that completes when {@link #close} would return, or fails with {@link LockLostException}
    */
   public CompletableFuture<Void> closeAsync() {
-    CompletableFuture<Void> result = state.released.thenRunAsync(state::throwIfLost, state.engine.completions);
+    CompletableFuture<Void> result = state.released.thenAcceptAsync(logged -> {
+      Threads.awaitWarning(logged);
+      state.throwIfLost();
+    }, state.engine.completions);
     release();
     return result;
   }
@@ -137,7 +140,12 @@ public final class Hold implements AutoCloseable {
   void closeUnused() {
     state.engine.releaseUnused(state);
     Reference.reachabilityFence(this);
+    awaitRelease();
+  }
+
+  private void awaitRelease() {
     state.engine.wakeups.awaitUninterruptibly(state.released);
+    Threads.awaitWarning(state.released.join());
   }
 
   /** Starts the release. */

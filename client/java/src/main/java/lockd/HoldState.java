@@ -11,8 +11,8 @@ final class HoldState {
   final Engine engine;
   final Locks locks;
   final Reply.Grant grant;
-  /** Completed when there is no longer a reason to wait for the release. */
-  final CompletableFuture<Void> released = new CompletableFuture<>();
+  /** Completed when there is no longer a reason to wait for the release. After a timeout, it has the warning's latch. */
+  final CompletableFuture<CountDownLatch> released = new CompletableFuture<>();
   final CountDownLatch ended = new CountDownLatch(1);
   volatile LockRequest request; // A downgrade changes this and the id.
   volatile long acquireId;

@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import lockd.Window.Mutation;
 
 /**
@@ -53,7 +54,8 @@ final class Locks {
   private final Map<Waiter, Attempt> sent = new LinkedHashMap<>();
   private final Map<Long, Attempt> attempts = new HashMap<>();
   private final ArrayDeque<Mutation> urgent = new ArrayDeque<>(); // all mutations except those of waiters
-  private final Map<CompletableFuture<Void>, Long> awaitedSince = new LinkedHashMap<>(); // releases and downgrades
+  /** Releases and downgrades, oldest first. */
+  private final Map<CompletableFuture<CountDownLatch>, Long> awaitedSince = new LinkedHashMap<>();
   private final Set<Long> confirming = new HashSet<>(); // revoked ids without an attempt
   private long unblockingId;
   private Mutation lastCancellation; // of a withdrawn request, or null
@@ -81,8 +83,10 @@ final class Locks {
 
   /** Does everything that depends on time. */
   void tick(long now) {
-    if (stopAwaitingReleases(now - engine.settings.timeout())) {
-      Threads.warn("a release or downgrade is not confirmed, and continues: " + engine.describeOutage(), null);
+    long before = now - engine.settings.timeout();
+    if (!awaitedSince.isEmpty() && awaitedSince.values().iterator().next() < before) {
+      stopAwaitingReleases(before,
+          Threads.startWarning("a release or downgrade is not confirmed, and continues: " + engine.describeOutage()));
     }
     open.tick(sent.keySet(), now);
     for (Waiter waiter : sent.keySet()) {
@@ -153,7 +157,7 @@ final class Locks {
   }
 
   /** Makes an exclusive hold shared. If the cluster refuses, the hold stays exclusive, which is safe. */
-  void downgrade(HoldState hold, CompletableFuture<Void> done, long now) {
+  void downgrade(HoldState hold, CompletableFuture<CountDownLatch> done, long now) {
     if (!hold.isHeld()) {
       done.complete(null);
       return;
@@ -173,13 +177,10 @@ final class Locks {
     }));
   }
 
-  /**
-   * Lets callers stop waiting for releases and downgrades that began before this time, and returns whether there were
-   * any. The requests continue.
-   */
-  private boolean stopAwaitingReleases(long before) {
-    return awaitedSince.entrySet().removeIf(entry -> {
-      if (entry.getValue() < before) entry.getKey().complete(null);
+  /** Lets callers stop waiting for releases and downgrades that began before this time. The requests continue. */
+  private void stopAwaitingReleases(long before, CountDownLatch logged) {
+    awaitedSince.entrySet().removeIf(entry -> {
+      if (entry.getValue() < before) entry.getKey().complete(logged);
       return entry.getValue() < before;
     });
   }
@@ -193,7 +194,7 @@ final class Locks {
     open.loseAll(cause);
     if (wasTakenAway) OpenHolds.lose(holds, cause);
     for (HoldState hold : holds) hold.released.complete(null);
-    stopAwaitingReleases(Clock.NEVER);
+    stopAwaitingReleases(Clock.NEVER, null);
   }
 
   /** Sends the mutations that are due. */
@@ -230,7 +231,7 @@ final class Locks {
     }
   }
 
-  private void stopAwaiting(CompletableFuture<Void> done) {
+  private void stopAwaiting(CompletableFuture<CountDownLatch> done) {
     awaitedSince.remove(done);
     done.complete(null);
   }

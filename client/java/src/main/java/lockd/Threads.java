@@ -1,6 +1,7 @@
 package lockd;
 
 import java.lang.reflect.Method;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -54,6 +55,25 @@ final class Threads {
   /** Logs in another thread, because a log handler may block. {@code cause} may be null. */
   static void warn(String message, Throwable cause) {
     tryStart(NEW, () -> log(message, cause));
+  }
+
+  /** Like {@link #warn}, but returns a latch for {@link #awaitWarning}. */
+  static CountDownLatch startWarning(String message) {
+    CountDownLatch logged = new CountDownLatch(1);
+    tryStart(NEW, () -> {
+      log(message, null);
+      logged.countDown();
+    });
+    return logged;
+  }
+
+  /** Waits briefly for a warning, which would be lost if the program exited first. {@code logged} may be null. */
+  static void awaitWarning(CountDownLatch logged) {
+    try {
+      if (logged != null) logged.await(1, TimeUnit.SECONDS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
   }
 
   static void log(String message, Throwable cause) {

@@ -25,6 +25,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.LockSupport;
 import java.util.logging.Logger;
 import lockd.LockdException.Reason;
 import lockd.TestNode.Worker;
@@ -221,13 +222,25 @@ public class RulesTest {
     assertCause(InterruptedException.class, observer);
   }
 
+  /** A program may exit as soon as the call returns. A logger that blocks must not block the call for ever. */
   @Test
-  public void aReleaseThatOutlastsTheTimeoutIsLogged() throws Exception {
+  public void aReleaseThatOutlastsTheTimeoutIsLoggedBeforeItReturns() throws Exception {
+    CompletableFuture<Boolean> end = new CompletableFuture<>();
+    LOGGER.setFilter(record -> {
+      LockSupport.parkNanos(50 * Clock.MILLISECOND);
+      if (record.getMessage().contains("is not confirmed")) warnings.add(record.getMessage());
+      return end.join();
+    });
     try (LockdClient brief = node.client().timeout(Duration.ofMillis(300)).build()) {
-      Hold hold = brief.acquire("a");
+      Hold first = brief.acquire("a");
+      Hold second = brief.acquire("b");
       node.kill();
-      hold.close();
-      awaitWarning("is not confirmed");
+      first.close();
+      assertEquals(1, warnings.size());
+      second.closeAsync().get();
+      assertEquals(2, warnings.size());
+    } finally {
+      end.complete(false);
     }
   }
 
