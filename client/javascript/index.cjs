@@ -32,6 +32,7 @@ var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: tru
 var index_exports = {};
 __export(index_exports, {
   Client: () => Client,
+  default: () => index_default,
   detach: () => detach
 });
 module.exports = __toCommonJS(index_exports);
@@ -59,6 +60,7 @@ var RETRY_MS = 500;
 var CONNECT_MS = 100;
 var WAITERS_MAX = 32;
 var BATCH = 8;
+var UNDO_MS = 1e3;
 var RELEASE_MS = 1e4;
 var BACKGROUND_MS = 15e3;
 var OPTIONAL = ["confirm_within_ms", "poll_ms"];
@@ -96,6 +98,7 @@ async function send(url, init, round, agent) {
   if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${options.hostname}`);
   return new Response(content || null, { status });
 }
+var sent = /* @__PURE__ */ new WeakSet();
 async function call(cluster, path, body, limit, stop) {
   const elapsed = stopwatch(), done = new AbortController(), open = /* @__PURE__ */ new Set();
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
@@ -136,6 +139,7 @@ async function call(cluster, path, body, limit, stop) {
   }
   done.abort();
   for (const own of open) own.abort();
+  if (body && attempts > unsent) sent.add(body);
   if (!reply) throw stop?.reason ?? outage(problem, lastError);
   if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), { attempts: attempts - unsent });
   return reply;
@@ -213,8 +217,9 @@ async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
       if (renewal.age() < USABLE * renewal.ttl_ms) return { ...grant, ...renewal };
       throw failure("lost", "the lease ended before its confirmation arrived");
     } catch (error) {
-      const undone = (grant || error?.attempts !== 1) && undo(cluster, body, grant).catch(() => {
+      const undone = (grant || sent.has(body) && error?.attempts !== 1) && undo(cluster, body, grant).catch(() => {
       });
+      if (undone && error?.code !== "unavailable") await Promise.race([undone, (0, import_promises2.setTimeout)(UNDO_MS, null, { ref: false })]);
       const isHoldTooShort = grant && Number(request.max_hold_ms || Infinity) < window;
       if (error?.code !== "lost" || isHoldTooShort) throw error;
       await undone;
@@ -657,6 +662,7 @@ var Client = class {
     return false;
   }
 };
+var index_default = { Client, detach };
 // Annotate the CommonJS export names for ESM import in node:
 0 && (module.exports = {
   Client,

@@ -134,3 +134,5 @@ export class Client {
     return false;
   }
 }
+
+export default {Client, detach};

@@ -23,6 +23,7 @@ const RETRY_MS = 500; // Behind a load balancer, several attempts in a row can r
 const CONNECT_MS = 100; // Each overlapping attempt opens a connection. A TLS handshake can take this long on a busy machine.
 const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds would leave no time for the holder's renewals.
 const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
+const UNDO_MS = 1000; // how long a failed acquire waits for its withdrawal, because the program may exit next
 const RELEASE_MS = 10_000; // how long the retries of a release keep the process alive
 const BACKGROUND_MS = 15_000; // between later retries. After an abort, `fetch` can keep the process alive for 10 s.
 const OPTIONAL = ["confirm_within_ms", "poll_ms"]; // An older cluster refuses these by name.
@@ -73,6 +74,9 @@ export async function send(url, init, round, agent) {
   return new Response(content || null, {status});
 }
 
+/** @type {WeakSet<object>} the bodies that may have reached a node */
+const sent = new WeakSet();
+
 /**
  * Asks one node after another. A slow attempt stays open, because hanging up would withdraw a wait.
  * @type {(cluster: Cluster, path: string, body: any, limit: number, stop?: AbortSignal) => Promise<any>}
@@ -118,6 +122,7 @@ export async function call(cluster, path, body, limit, stop) {
   }
   done.abort();
   for (const own of open) own.abort();
+  if (body && attempts > unsent) sent.add(body);
   if (!reply) throw stop?.reason ?? outage(problem, lastError);
   if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts: attempts - unsent});
   return reply;
@@ -209,7 +214,8 @@ async function acquire(cluster, {wait_ms = 0, ...request}, waited, cancel) {
       if (renewal.age() < USABLE * renewal.ttl_ms) return {...grant, ...renewal};
       throw failure("lost", "the lease ended before its confirmation arrived");
     } catch (/** @type {any} */ error) {
-      const undone = (grant || error?.attempts !== 1) && undo(cluster, body, grant).catch(() => {});
+      const undone = (grant || (sent.has(body) && error?.attempts !== 1)) && undo(cluster, body, grant).catch(() => {});
+      if (undone && error?.code !== "unavailable") await Promise.race([undone, sleep(UNDO_MS, null, {ref: false})]);
       const isHoldTooShort = grant && Number(request.max_hold_ms || Infinity) < window;
       if (error?.code !== "lost" || isHoldTooShort) throw error;
       await undone;

@@ -105,3 +105,6 @@ export class Client {
 
 /** Runs `work` as a task that owns none of the surrounding locks, so that it can wait for them. */
 export function detach<T>(work: () => T): T;
+
+declare const lockd: {Client: typeof Client, detach: typeof detach};
+export default lockd;

@@ -56,6 +56,14 @@ class Tools(ProjectTest):
         for compiled in ("a.cjs", "b.mjs"):
             self.assertEqual(self.output_of("node", compiled), "true\n")
 
+    def test_a_default_import_works_everywhere(self) -> None:
+        program = f'import lockd from "lockd-client"; const {{Client, detach}} = lockd; {LOCK}.then(console.log);'
+        self.output_of("tsc", "--strict", "--target", "es2022", "--types", "node", "--skipLibCheck", "--module", "node16",
+                       self.write("a.cts", program), self.write("b.mts", program))
+        self.output_of("esbuild", "b.mjs", "--bundle", "--platform=node", "--outfile=bundle.cjs")
+        for name in ("a.cjs", "b.mjs", "bundle.cjs"):
+            self.assertEqual(self.output_of("node", name), "true\n")
+
     def test_a_bundle_has_one_copy_in_either_format(self) -> None:
         """A bundle that is an ES module cannot `require` the modules of Node.js."""
         self.write("a.mjs", f'{IMPORT} const other = require("lockd-client"); {LOCK}.then((held) => console.log(held, other.Client === Client));')

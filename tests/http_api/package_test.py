@@ -152,6 +152,31 @@ class Package(SharedClusterTest):
             await Promise.all(readers.map((lock) => lock.release()));
             await (await last).release();""")
 
+    def test_a_cancelled_wait_is_undone_before_it_fails_so_that_the_program_may_exit(self) -> None:
+        self.run_program("""
+            const {fetch} = globalThis, first = await client.lock(name), end = new AbortController(), answered = [];
+            globalThis.fetch = async (url, init) => {
+              if (!end.signal.aborted) { // The request is lost, and the lock is free when the client undoes it.
+                end.abort();
+                throw end.signal.reason;
+              }
+              await first.release();
+              return fetch(url, init).finally(() => answered.push(url.split("/v1/")[1]));
+            };
+            await assert.rejects(client.lock(name, {signal: end.signal}), {name: "AbortError"});
+            assert.deepEqual(answered, ["leases/release", "leases", "leases/release"]);""")
+
+    def test_a_request_that_has_reached_no_node_is_not_undone(self) -> None:
+        """The retries would keep the process alive."""
+        self.run_program(f"""
+            const {{fetch}} = globalThis, hasty = new Client({{endpoints: "http://{free_address(self)}", timeoutMs: 2000}});
+            let error, isOver = false, late = 0;
+            globalThis.fetch = (url, init) => (late += isOver, error ? Promise.reject(error) : fetch(url, init).catch((e) => {{ throw error = e; }}));
+            await assert.rejects(hasty.tryLock(name), {{code: "unavailable"}});
+            await assert.rejects(hasty.lock(name, {{signal: AbortSignal.timeout(200)}}), {{name: "TimeoutError"}});
+            isOver = true;
+            process.on("exit", () => assert.equal(late, 0));""")
+
     def test_fake_timers_do_not_stop_acquires(self) -> None:
         self.run_program("""
             (await import("node:timers/promises")).default.setImmediate = () => new Promise(() => {});
