@@ -69,11 +69,14 @@ final class Threads {
 
   /** Waits briefly for a warning, which would be lost if the program exited first. {@code logged} may be null. */
   static void awaitWarning(CountDownLatch logged) {
+    if (logged == null) return;
+    boolean isInterrupted = Thread.interrupted(); // as it often is during a shutdown
     try {
-      if (logged != null) logged.await(1, TimeUnit.SECONDS);
+      logged.await(1, TimeUnit.SECONDS);
     } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
+      isInterrupted = true;
     }
+    if (isInterrupted) Thread.currentThread().interrupt();
   }
 
   static void log(String message, Throwable cause) {

@@ -235,7 +235,9 @@ public class RulesTest {
       Hold first = brief.acquire("a");
       Hold second = brief.acquire("b");
       node.kill();
+      Thread.currentThread().interrupt();
       first.close();
+      assertTrue(Thread.interrupted());
       assertEquals(1, warnings.size());
       second.closeAsync().get();
       assertEquals(2, warnings.size());
