@@ -110,7 +110,7 @@ std::string FullHelp(const CLI::App& app) {
   };
   const std::vector<std::string> common = paragraphs_of(app.help());
   std::vector<std::string> text = common;
-  text.emplace_back("The options above apply to every command below, unless it lists its own.");
+  text.emplace_back("The commands below also take the connection and TLS options above.");
   ForEachCommand(app, app.get_name(), [&](const CLI::App& command, const std::string& path) {
     if (&command == &app) return;
     text.push_back("# " + path);
