@@ -144,6 +144,10 @@ async function call(cluster, path, body, limit, stop) {
   if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), { attempts: attempts - unsent });
   return reply;
 }
+async function findNode(cluster, limit, stop) {
+  if (cluster.endpoints.length > 1) await call(cluster, "openapi.json", void 0, limit, stop).catch(() => {
+  });
+}
 var nextCycle = import_promises2.setImmediate;
 var paced = 0;
 var lastBatch = Promise.resolve();
@@ -199,10 +203,7 @@ async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
   const limit = () => wait_ms === -1 ? Infinity : wait_ms + timeout_ms - waited();
   if (window < ttl_ms) request.confirm_within_ms ??= window;
   if (wait_ms !== 0) request.poll_ms ??= Math.ceil(window / 5);
-  if (cluster.last === void 0 && cluster.endpoints.length > 1) {
-    await call(cluster, "openapi.json", void 0, Math.min(timeout_ms, window) / 4, cancel).catch(() => {
-    });
-  }
+  if (cluster.last === void 0) await findNode(cluster, Math.min(timeout_ms, window) / 4, cancel);
   for (; ; ) {
     cancel?.throwIfAborted();
     const body = { ...request, ttl_ms, secret: (0, import_node_crypto.randomUUID)(), get wait_ms() {
@@ -221,7 +222,7 @@ async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
       });
       if (undone && error?.code !== "unavailable") await Promise.race([undone, (0, import_promises2.setTimeout)(UNDO_MS, null, { ref: false })]);
       const isHoldTooShort = grant && Number(request.max_hold_ms || Infinity) < window;
-      if (error?.code !== "lost" || isHoldTooShort) throw error;
+      if (error?.code !== "lost" || isHoldTooShort || cancel?.aborted) throw error;
       await undone;
     }
   }
@@ -245,6 +246,7 @@ function giveBack(cluster, request, { lease, previous }, isUnused) {
 }
 async function undo(cluster, body, grant) {
   if (grant) return giveBack(cluster, body, grant, true);
+  await findNode(cluster, 0.75 * UNDO_MS);
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
   await persist(cluster, hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms), async (nodes, limit) => {
     const found = await call(nodes, "leases", { ...body, wait_ms: 0, poll_ms: void 0 }, limit);

@@ -128,6 +128,14 @@ export async function call(cluster, path, body, limit, stop) {
   return reply;
 }
 
+/**
+ * An acquire leaves a silent node only after seconds, so this first finds a live one with a read.
+ * @type {(cluster: Cluster, limit: number, stop?: AbortSignal) => Promise<void>}
+ */
+async function findNode(cluster, limit, stop) {
+  if (cluster.endpoints.length > 1) await call(cluster, "openapi.json", undefined, limit, stop).catch(() => {});
+}
+
 const nextCycle = setImmediate; // A test may replace it later, and a fake that never fires would stop every acquire.
 let paced = 0, lastBatch = Promise.resolve();
 
@@ -197,10 +205,7 @@ async function acquire(cluster, {wait_ms = 0, ...request}, waited, cancel) {
   const limit = () => (wait_ms === -1 ? Infinity : wait_ms + timeout_ms - waited());
   if (window < ttl_ms) request.confirm_within_ms ??= window;
   if (wait_ms !== 0) request.poll_ms ??= Math.ceil(window / 5);
-  // An acquire leaves a silent node only after seconds, so a new client first finds a live one with a read.
-  if (cluster.last === undefined && cluster.endpoints.length > 1) {
-    await call(cluster, "openapi.json", undefined, Math.min(timeout_ms, window) / 4, cancel).catch(() => {});
-  }
+  if (cluster.last === undefined) await findNode(cluster, Math.min(timeout_ms, window) / 4, cancel);
   for (;;) {
     cancel?.throwIfAborted();
     const body = {...request, ttl_ms, secret: randomUUID(), get wait_ms() { return left(); }};
@@ -217,7 +222,7 @@ async function acquire(cluster, {wait_ms = 0, ...request}, waited, cancel) {
       const undone = (grant || (sent.has(body) && error?.attempts !== 1)) && undo(cluster, body, grant).catch(() => {});
       if (undone && error?.code !== "unavailable") await Promise.race([undone, sleep(UNDO_MS, null, {ref: false})]);
       const isHoldTooShort = grant && Number(request.max_hold_ms || Infinity) < window;
-      if (error?.code !== "lost" || isHoldTooShort) throw error;
+      if (error?.code !== "lost" || isHoldTooShort || cancel?.aborted) throw error;
       await undone;
     }
   }
@@ -260,6 +265,7 @@ function giveBack(cluster, request, {lease, previous}, isUnused) {
  */
 async function undo(cluster, body, grant) {
   if (grant) return giveBack(cluster, body, grant, true);
+  await findNode(cluster, 0.75 * UNDO_MS);
   // An unconfirmed lease soon expires anyway, but its delay would outlast it.
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
   await persist(cluster, hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms), async (nodes, limit) => {

@@ -106,5 +106,7 @@ export class Client {
 /** Runs `work` as a task that owns none of the surrounding locks, so that it can wait for them. */
 export function detach<T>(work: () => T): T;
 
-declare const lockd: {Client: typeof Client, detach: typeof detach};
+declare namespace lockd {
+  export {Client, detach, ClientOptions, Kind, Claim, Names, HoldOptions, LockOptions, OnceOptions, Lock, Leader, LockdError};
+}
 export default lockd;

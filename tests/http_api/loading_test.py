@@ -57,7 +57,8 @@ class Tools(ProjectTest):
             self.assertEqual(self.output_of("node", compiled), "true\n")
 
     def test_a_default_import_works_everywhere(self) -> None:
-        program = f'import lockd from "lockd-client"; const {{Client, detach}} = lockd; {LOCK}.then(console.log);'
+        program = f"""import lockd from "lockd-client"; let typed: lockd.Client | lockd.Lock;
+            const {{Client, detach}} = lockd; {LOCK}.then(console.log);"""
         self.output_of("tsc", "--strict", "--target", "es2022", "--types", "node", "--skipLibCheck", "--module", "node16",
                        self.write("a.cts", program), self.write("b.mts", program))
         self.output_of("esbuild", "b.mjs", "--bundle", "--platform=node", "--outfile=bundle.cjs")

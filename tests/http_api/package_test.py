@@ -166,6 +166,30 @@ class Package(SharedClusterTest):
             await assert.rejects(client.lock(name, {signal: end.signal}), {name: "AbortError"});
             assert.deepEqual(answered, ["leases/release", "leases", "leases/release"]);""")
 
+    def test_a_cancelled_wait_is_undone_at_a_live_node_and_without_waiting_for_an_outage(self) -> None:
+        self.run_program("""
+            const {fetch} = globalThis, {setTimeout: sleep} = await import("node:timers/promises"), frozen = [];
+            const pair = new Client({endpoints: ["ENDPOINT/a", "ENDPOINT/b"], ttlMs: 60_000, log() {}});
+            let onAcquire;
+            globalThis.fetch = (url, init) => {
+              const [, node, path] = url.match(/(.)(.v1.*)/);
+              if (path === "/v1/leases") onAcquire(node, JSON.parse(init.body));
+              return frozen.includes(node) ? sleep(3_600_000, null, {signal: init.signal}) : fetch(`ENDPOINT${path}`, init);
+            };
+            const end = new AbortController(), undone = new Promise((resolve) => {
+              onAcquire = (node, body) => (body.wait_ms ? (frozen.push(node), end.abort()) : resolve(node));
+            });
+            await assert.rejects(pair.lock(name, {signal: end.signal}), {name: "AbortError"});
+            assert.notEqual(await undone, frozen[0]);
+
+            // A lock's own signal has the code "lost", which must not look like the loss of this request.
+            const loss = new AbortController(), reason = Object.assign(new Error(), {code: "lost"});
+            let attempts = 0;
+            onAcquire = () => (attempts++, frozen.push("a", "b"), loss.abort(reason));
+            await assert.rejects(pair.lock(`${name}/2`, {signal: loss.signal}), reason);
+            assert(attempts <= 2, `${attempts} attempts`);
+            process.exit();""".replace("ENDPOINT", f"http://{self.cluster.apis[0]}"))
+
     def test_a_request_that_has_reached_no_node_is_not_undone(self) -> None:
         """The retries would keep the process alive."""
         self.run_program(f"""
