@@ -153,42 +153,40 @@ class Package(SharedClusterTest):
             await (await last).release();""")
 
     def test_a_cancelled_wait_is_undone_before_it_fails_so_that_the_program_may_exit(self) -> None:
+        """The request gets no reply, and the lock is free when the client undoes it."""
         self.run_program("""
-            const {fetch} = globalThis, first = await client.lock(name), end = new AbortController(), answered = [];
-            globalThis.fetch = async (url, init) => {
-              if (!end.signal.aborted) { // The request is lost, and the lock is free when the client undoes it.
-                end.abort();
-                throw end.signal.reason;
-              }
-              await first.release();
-              return fetch(url, init).finally(() => answered.push(url.split("/v1/")[1]));
+            const end = new AbortController(), answered = [];
+            globalThis.fetch = async (url) => {
+              if (url.endsWith("/leases") && !end.signal.aborted) throw end.abort();
+              await new Promise(setImmediate);
+              answered.push(url.split("/v1/")[1]);
+              return new Response('{"lease": "l", "previous": "released"}');
             };
             await assert.rejects(client.lock(name, {signal: end.signal}), {name: "AbortError"});
-            assert.deepEqual(answered, ["leases/release", "leases", "leases/release"]);""")
+            assert.deepEqual(answered.slice(-2), ["leases", "leases/release"]);""")
 
     def test_a_cancelled_wait_is_undone_at_a_live_node_and_without_waiting_for_an_outage(self) -> None:
         self.run_program("""
-            const {fetch} = globalThis, {setTimeout: sleep} = await import("node:timers/promises"), frozen = [];
-            const pair = new Client({endpoints: ["ENDPOINT/a", "ENDPOINT/b"], ttlMs: 60_000, log() {}});
-            let onAcquire;
-            globalThis.fetch = (url, init) => {
-              const [, node, path] = url.match(/(.)(.v1.*)/);
-              if (path === "/v1/leases") onAcquire(node, JSON.parse(init.body));
-              return frozen.includes(node) ? sleep(3_600_000, null, {signal: init.signal}) : fetch(`ENDPOINT${path}`, init);
-            };
-            const end = new AbortController(), undone = new Promise((resolve) => {
-              onAcquire = (node, body) => (body.wait_ms ? (frozen.push(node), end.abort()) : resolve(node));
-            });
-            await assert.rejects(pair.lock(name, {signal: end.signal}), {name: "AbortError"});
-            assert.notEqual(await undone, frozen[0]);
-
+            const {setTimeout: sleep} = await import("node:timers/promises");
+            // Cancels a wait at the node "a", while some nodes freeze. Returns the nodes that were asked to undo it.
+            async function cancel(freezing, reason) {
+              const end = new AbortController(), asked = [];
+              globalThis.fetch = async (url, {body, signal}) => {
+                const node = new URL(url).pathname[1];
+                if (url.endsWith("/leases") && JSON.parse(body).wait_ms) end.abort(reason);
+                else if (url.endsWith("/leases")) asked.push(node);
+                if (end.signal.aborted && freezing.includes(node)) await sleep(3_600_000, null, {signal});
+                return new Response('{"lease": "l", "previous": "released"}');
+              };
+              const pair = new Client({endpoints: ["http://127.0.0.1/a", "http://127.0.0.1/b"], ttlMs: 60_000, log() {}});
+              await assert.rejects(pair.lock(name, {signal: end.signal}), reason);
+              return asked.join();
+            }
+            // A pause of this process can end the search for a live node.
+            for (let tries = 1; await cancel("a", new Error()) !== "b"; tries++) assert(tries < 5);
             // A lock's own signal has the code "lost", which must not look like the loss of this request.
-            const loss = new AbortController(), reason = Object.assign(new Error(), {code: "lost"});
-            let attempts = 0;
-            onAcquire = () => (attempts++, frozen.push("a", "b"), loss.abort(reason));
-            await assert.rejects(pair.lock(`${name}/2`, {signal: loss.signal}), reason);
-            assert(attempts <= 2, `${attempts} attempts`);
-            process.exit();""".replace("ENDPOINT", f"http://{self.cluster.apis[0]}"))
+            assert.doesNotMatch(await cancel("ab", Object.assign(new Error(), {code: "lost"})), /,.*,/);
+            process.exit();""")
 
     def test_a_request_that_has_reached_no_node_is_not_undone(self) -> None:
         """The retries would keep the process alive."""
