@@ -35,7 +35,7 @@ def commands() -> list[str]:
         below = output_of(LOCKCTL, command, "--help").partition("\nSubcommands:\n")[2].partition("\n\n")[0]
         found += [command] + [f"{command} {word}" for word in re.findall(r"^  ([a-z-]+)", below, re.MULTILINE)]
     assert {"lock", "transfer-leadership", "member add"} <= set(found), found
-    return found
+    return list(dict.fromkeys(found))
 
 
 class HelpPagesTest(unittest.TestCase):
