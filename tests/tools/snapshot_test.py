@@ -122,7 +122,8 @@ class SnapshotTest(LockctlTest):
         for level, target in ((4, "backup"), (5, "backup"), (5, "- >backup")):
             self.cluster = Cluster(self, 1, f"--feature-level-max={level}")
             self.fails(f"{SAVE} - >/dev/full", 4, "No space left")
-            self.fails(f"ulimit -f 0; {SAVE} backup", 4, "File too large")
+            # Before main, ThreadSanitizer writes a file into TMPDIR, if that exists.
+            self.fails(f"ulimit -f 0; TMPDIR=missing {SAVE} backup", 4, "File too large")
             self.assertEqual(self.cluster.metric(0, "last_backup_timestamp_seconds"), 0)
             self.assertNotIn("warning", self.shell(f"{SAVE} {target} && {VERIFY} backup").stderr)
             self.assertGreater(self.cluster.metric(0, "last_backup_timestamp_seconds"), 0)
