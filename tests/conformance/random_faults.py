@@ -21,7 +21,7 @@ from pathlib import Path
 from statistics import median
 
 from run import parse_with_adapters, use_checkout
-from runner.episodes import ROUTES, SURVIVABLE, Episode, plain_episodes, random_episodes
+from runner.episodes import ROUTES, SURVIVABLE, Episode, Setup, plain_episodes, random_episodes
 from runner.verdicts import Violation
 
 _ATTEMPTS = 3
@@ -40,6 +40,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--checks", choices=["shipped", "default", "none"], default="shipped",
                         help="HAProxy's health checks: as in haproxy-tcp.cfg, with its default timing, or none")
     parser.add_argument("--logs", type=Path, metavar="FOLDER", help="keep the logs of nodes, clients and HAProxy there")
+    parser.add_argument("--tls", action="store_true", help="mutual TLS and a policy")
+    parser.add_argument("--round-trip", type=int, default=0, metavar="MS", help="between a node and every other host")
     arguments = parse_with_adapters(parser)
     if min(arguments.episodes, arguments.holders, 1 if arguments.each is None else arguments.each) < 1:
         parser.error("--episodes, --each and --holders must be at least 1")
@@ -84,7 +86,8 @@ def main() -> int:
     excused = inconclusive = 0
     pauses: dict[str, dict[str, dict[str, list[float]]]] = defaultdict(lambda: defaultdict(lambda: defaultdict(list)))
     try:
-        trial = Trial(scope, arguments.commands, list(dict.fromkeys(arguments.route or ROUTES)), arguments.checks)
+        trial = Trial(scope, arguments.commands, list(dict.fromkeys(arguments.route or ROUTES)),
+                      Setup(arguments.tls, arguments.round_trip), arguments.checks)
         if arguments.logs:
             scope.addCleanup(trial.save_logs, arguments.logs)
         if arguments.pauses:

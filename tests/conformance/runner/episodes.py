@@ -19,6 +19,14 @@ ROLES = {"leader": (0,), "follower": (1,), "other follower": (2,), "majority": (
 
 
 @dataclass(frozen=True)
+class Setup:
+    """How the cluster is deployed. Each field has a flag of its name."""
+
+    tls: bool = False  # mutual TLS and a policy
+    round_trip: int = 0  # milliseconds between a node and every other host
+
+
+@dataclass(frozen=True)
 class Fault:
     kind: str
     role: str = ""

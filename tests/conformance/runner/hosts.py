@@ -12,20 +12,27 @@ from pathlib import Path
 
 import nodes
 
-from . import api_ports
+from . import api_ports, delay_line
 from .clusters import Cluster
+from .episodes import Setup
 
 sys.path.append(str(Path(__file__).parents[3] / "tests/bench/failover"))
-from slowness import SlowLinks, require_own_network
+from slowness import require_own_network
 
 DISK_SHIM = nodes.BIN.parent / "lib/libdisk_shim.so"
 NODES = range(3)
+PRINCIPAL, PREFIX = "billing-1", "billing/"
+_POLICY = f"""
+rule = [{{who = ["admin"], may = ["read", "policy"], names = [""]}},
+        {{who = ["{PRINCIPAL}"], may = ["lock"], names = ["{PREFIX}"]}}]
+quota = [{{who = ["{PRINCIPAL}"], sessions = 10_000, locks = 10_000, waiters = 10_000}}]
+"""
 
 # The firewall recognizes the sender of a packet by the group id of its process.
 _FIRST_NODE_GROUP = 60000
 _OUTSIDE_GROUP = 60010
 _DROP = "meta mark set 1"  # The packet is dropped on arrival, so that its sender gets no error.
-_DELAY = f"meta mark 0 ip saddr set {SlowLinks.NEAR} ip daddr set {SlowLinks.FAR}"
+_LOCAL = 1 << 16  # in the mark of a connection that is never delayed
 _tables = itertools.count()
 
 
@@ -59,8 +66,19 @@ def _dropping(*matches: str) -> contextlib.AbstractContextManager[None]:
     return _firewall("filter hook output priority 0", *(f"{match} {_DROP}" for match in matches))
 
 
+def _delaying(priority: int, round_trip: float, *matches: str) -> contextlib.AbstractContextManager[None]:
+    """If several delays match a packet, only the one with the highest priority applies."""
+    delay = f"meta mark 0 ip saddr set {delay_line.NEAR} ip daddr set {delay_line.far(round_trip)}"
+    return _firewall(f"route hook output priority {priority}", f"ct mark and {_LOCAL} != 0 accept",
+                     *(f"{match} {delay}" for match in matches))
+
+
 def _to(*addresses: str) -> str:
     return f"tcp dport {{ {', '.join(address.split(':')[1] for address in addresses)} }}"
+
+
+def _from(*addresses: str) -> str:
+    return _to(*addresses).replace("dport", "sport")
 
 
 class Hosts(Cluster):
@@ -68,16 +86,35 @@ class Hosts(Cluster):
 
     timing = ()
 
-    def __init__(self, scope: unittest.TestCase, *flags: str, has_slow_disks: bool = False) -> None:
+    def __init__(self, scope: unittest.TestCase, *flags: str, setup: Setup = Setup(), has_slow_disks: bool = False) -> None:
+        self.has_tls = setup.tls
+        self._round_trip = setup.round_trip / 1000
         self._has_slow_disks = has_slow_disks
         api_ports.enable()
         # Each node has a bit in the mark of its connections.
         scope.enterContext(_firewall("filter hook output priority -150", *(
             f"meta skgid {_FIRST_NODE_GROUP + node} ct mark set ct mark or {1 << node}" for node in NODES)))
         scope.enterContext(_firewall("filter hook prerouting priority -300", "meta mark 1 drop",
-                                     f"ip saddr {SlowLinks.FAR} ip saddr set 127.0.0.1 ip daddr set 127.0.0.1"))
-        super().__init__(scope, len(NODES), *flags)
+                                     f"iifname {delay_line.DEVICE} ip saddr set 127.0.0.1 ip daddr set 127.0.0.1 notrack"))
+        delay_line.start(scope)
+        super().__init__(scope, len(NODES), *["--client-certificates=required"] * setup.tls, *flags)
+        if setup.tls:
+            (self.folder / "policy.toml").write_text(_POLICY)
+            self.ask("policy", "set", "policy.toml")
         scope.enterContext(_dropping(*(f"meta skgid {_OUTSIDE_GROUP} {_to(*self._ports(node))}" for node in NODES)))
+
+    def prepare(self) -> None:
+        """Delays the packets at the nodes' ports, so proxies are beside their clients, and each path has one delay."""
+        super().prepare()
+        for endpoint in self.endpoints:
+            api_ports.reserve(self.scope, endpoint)
+        local = [f"meta skgid {os.getgid()} {_to(*self.sites)}",  # The runner reads the state of the nodes.
+                 *(f"meta skgid {_FIRST_NODE_GROUP + node} {_to(*self._ports(node))}" for node in NODES)]
+        self.scope.enterContext(_firewall("filter hook output priority -150",
+                                          *(f"{match} ct mark set ct mark or {_LOCAL}" for match in local)))
+        if self._round_trip:
+            ports = [port for node in NODES for port in self._ports(node)]
+            self.scope.enterContext(_delaying(10, self._round_trip, _to(*ports), _from(*ports)))
 
     def start(self, node: int, *flags: str, programs: Path | None = None) -> None:
         wrapper = self.folder / f"programs{node}/lockd"
@@ -125,17 +162,9 @@ class Hosts(Cluster):
     def closed_peer_port(self, node: int) -> contextlib.AbstractContextManager[None]:
         return _dropping(_to(self.peers[node]))
 
-    @contextlib.contextmanager
-    def slow_link(self, node: int, round_trip: float) -> Iterator[None]:
-        """Delays all packets from and to the host. Only one link can be slow at a time."""
-        with SlowLinks() as links:
-            links.round_trip = round_trip
-            for setting in ("all/rp_filter=0", "slow/rp_filter=0", "slow/accept_local=1", "slow/route_localnet=1"):
-                name, value = setting.split("=")
-                Path("/proc/sys/net/ipv4/conf", name).write_text(value)
-            subprocess.run(["ip", "link", "set", "slow", "mtu", "65535"], check=True)
-            with _firewall("route hook output priority 10", *(f"{match} {_DELAY}" for match in self._traffic(node))):
-                yield
+    def slow_link(self, node: int, round_trip: float) -> contextlib.AbstractContextManager[None]:
+        """Raises the round trip between the host and all others to at least this time."""
+        return _delaying(20, max(round_trip, self._round_trip), *self._traffic(node))
 
     @contextlib.contextmanager
     def slow_disk(self, node: int, sync: float) -> Iterator[None]:

@@ -16,8 +16,8 @@ from . import api_ports
 from .adapter import Adapter
 from .clients import Client, Oracle
 from .clusters import start_proxy
-from .episodes import LONG, ROLES, Episode, Fault, excused_routes
-from .hosts import NODES, Hosts, outside
+from .episodes import LONG, ROLES, Episode, Fault, Setup, excused_routes
+from .hosts import NODES, PREFIX, PRINCIPAL, Hosts, outside
 from .locks import Lock
 from .verdicts import TIMEOUT, Rule, Violation, poll, sleep_until
 from .workers import History, Loss, Worker
@@ -84,8 +84,8 @@ class Trial:
     """`scope.doCleanups()` stops it. All clients have their default settings."""
 
     def __init__(self, scope: unittest.TestCase, commands: Mapping[str, Sequence[str]], routes: Sequence[str],
-                 checks: str = "shipped") -> None:
-        self.cluster = cluster = Hosts(scope, has_slow_disks=True)
+                 setup: Setup, checks: str = "shipped") -> None:
+        self.cluster = cluster = Hosts(scope, setup=setup, has_slow_disks=True)
         self.history = History()
         self._holders: list[Worker] = []
         self.cyclers: list[Worker] = []
@@ -111,7 +111,7 @@ class Trial:
         contested = []
         for number in range(count):
             for adapter, route in self._users:
-                lock, oracle = Lock((f"held/{adapter.name}/{route}/{number}",)), Oracle()
+                lock, oracle = Lock((f"{PREFIX}held/{adapter.name}/{route}/{number}",)), Oracle()
                 self._holders.append(self._start(adapter, route, oracle, lock, None))
                 contested.append((oracle, lock))
                 time.sleep(_TTL / 3 / count / len(self._users))  # Spreads the renewals over their interval.
@@ -123,13 +123,13 @@ class Trial:
     def start_contenders(self) -> None:
         """On each route, all interfaces take turns at one lock."""
         oracles = {route: Oracle() for _, route in self._users}
-        self.cyclers += [self._start(adapter, route, oracles[route], Lock((f"turns/{route}",)), 0.2)
+        self.cyclers += [self._start(adapter, route, oracles[route], Lock((f"{PREFIX}turns/{route}",)), 0.2)
                          for adapter, route in self._users]
         self._await_recovery()
 
     def start_probes(self) -> None:
         """Each interface on each route acquires and releases a lock of its own, ten times a second."""
-        self.cyclers += [self._start(adapter, route, Oracle(), Lock((f"probe/{adapter.name}/{route}",)), 0.05)
+        self.cyclers += [self._start(adapter, route, Oracle(), Lock((f"{PREFIX}probe/{adapter.name}/{route}",)), 0.05)
                          for adapter, route in self._users]
         self._await_recovery()
 
@@ -167,7 +167,8 @@ class Trial:
 
     def _start(self, adapter: Adapter, route: str, oracle: Oracle, lock: Lock, seconds: float | None) -> Worker:
         endpoints = self._endpoints.get(route, [self._balancer.address])
-        return Worker(self.history, Client(adapter, oracle, endpoints, 0, 0, {}, 0), route, lock, seconds)
+        client = Client(adapter, oracle, endpoints, 0, 0, self.cluster.identity(PRINCIPAL), 0)
+        return Worker(self.history, client, route, lock, seconds)
 
     def _choose_victims(self, *faults: Fault) -> list[list[int]]:
         found = poll(lambda: [leader] if (leader := self.cluster.majority_leader()) is not None else None)
