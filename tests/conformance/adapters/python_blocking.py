@@ -3,6 +3,7 @@
 import queue
 import signal
 import threading
+import traceback
 from collections.abc import Callable
 from types import FrameType
 from typing import Any
@@ -129,6 +130,8 @@ def serve(make_client: Callable[..., Any]) -> None:
                         threading.Thread(target=close, args=(clients.pop(command.id), command.id), daemon=True).start()
                     case Command(verb):
                         requests[command.id].commands.put(verb)
+        except Exception:
+            traceback.print_exc()  # The process could exit before the thread has reported it.
         finally:
             for_main_thread.put(None)
 
