@@ -113,6 +113,7 @@ job_http() {
   tests/http_api/run nginx
   tests/http_api/run haproxy
   tests/http_api/run newest
+  tests/http_api/run next
 }
 
 # The Python client under Celery and gunicorn, and on the newest interpreter.

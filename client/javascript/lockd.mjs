@@ -74,6 +74,20 @@ export async function send(url, init, round, agent) {
   return new Response(content || null, {status});
 }
 
+/**
+ * A framework may give `fetch` a cache, whose reply would renew nothing. Depending on the route, Next.js obeys "no-store",
+ * ignores it or throws. So no two attempts have the same headers, and even rounds rely on that alone.
+ * @type {(given: RequestInit["headers"], round: number) => {headers: Headers, cache?: "no-store"}}
+ */
+function uncached(given, round) {
+  const headers = new Headers(given);
+  headers.set("Content-Type", "application/json");
+  headers.set("Accept-Encoding", "identity"); // Decompression would wait for libuv's thread pool.
+  headers.set("Cache-Control", "no-cache, no-store");
+  headers.set("Lockd-Attempt", randomUUID());
+  return {headers, cache: round % 2 === 0 ? undefined : "no-store"};
+}
+
 /** @type {WeakSet<object>} the bodies that may have reached a node */
 const sent = new WeakSet();
 
@@ -85,8 +99,7 @@ export async function call(cluster, path, body, limit, stop) {
   const elapsed = stopwatch(), done = new AbortController(), open = new Set();
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
   setMaxListeners(1000, signal); // Each recent attempt has a timer.
-  const init = {...cluster.init, method: body ? "POST" : "GET", headers: new Headers(cluster.init?.headers)};
-  init.headers.set("Content-Type", "application/json");
+  const init = {...cluster.init, method: body ? "POST" : "GET"};
   const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
   let /** @type {any} */ reply, lastError, problem = "", attempts = 0, unsent = 0;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
@@ -94,7 +107,8 @@ export async function call(cluster, path, body, limit, stop) {
     const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
     const own = new AbortController(); // In Node.js 18, `fetch` warns if a hundred requests have shared a signal.
     open.add(own);
-    const request = {...init, body: JSON.stringify(body), signal: own.signal}, round = Math.ceil(number / cluster.endpoints.length);
+    const round = Math.ceil(number / cluster.endpoints.length);
+    const request = {...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal};
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
       const {status, ok} = response;
       // A holder does not give up its lease because of the limits or the settings of one node or proxy.

@@ -70,6 +70,18 @@ class Example(SharedClusterTest):
         cluster.nodes[0].send_signal(signal.SIGSTOP)
         self.finish(process)
 
+    def test_a_fetch_with_a_cache_is_told_to_store_nothing_and_sees_no_request_twice(self) -> None:
+        self.finish(self.start("""
+            const keys = new Set(), modes = new Set();
+            globalThis.fetch = async (url, {headers, body, cache}) => {
+              keys.add(JSON.stringify([url, [...headers], body]));
+              modes.add(cache);
+              return new Response("{}");
+            };
+            for (const body of [{lease: "x"}, {lease: "x"}, undefined, undefined]) await call(cluster, "path", body, 60_000);
+            assert.deepEqual([keys.size, ...modes], [4, "no-store"]);
+        """))
+
     def test_the_refusal_of_a_proxy_is_not_a_renewal(self):
         self.finish(self.start("""
             await assert.rejects(withLock(cluster, {name}, async (lock) => {

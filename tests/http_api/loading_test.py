@@ -69,8 +69,9 @@ class Tools(ProjectTest):
         """A bundle that is an ES module cannot `require` the modules of Node.js."""
         self.write("a.mjs", f'{IMPORT} const other = require("lockd-client"); {LOCK}.then((held) => console.log(held, other.Client === Client));')
         for kind, bundle in (("esm", "bundle.mjs"), ("cjs", "bundle.cjs")):
-            self.output_of("esbuild", "a.mjs", "--bundle", "--platform=node", f"--format={kind}", f"--outfile={bundle}")
-            self.assertEqual(self.output_of("node", bundle), "true true\n")
+            for flags in ([], ["--conditions=production"], ["--conditions=production", "--minify"]):  # This turns "module" off.
+                self.output_of("esbuild", "a.mjs", "--bundle", "--platform=node", f"--format={kind}", f"--outfile={bundle}", *flags)
+                self.assertEqual(self.output_of("node", bundle), "true true\n")
 
 
 class Jest(ProjectTest):
