@@ -360,6 +360,7 @@ func (c *Client) onStatus(reply proto.Message) {
 		c.finder.learned = nil
 		for _, member := range status.Members {
 			c.finder.learn(addressOf(member))
+			c.dialer.prefetch(hostOf(addressOf(member)))
 		}
 	}
 }

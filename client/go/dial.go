@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"sort"
 	"time"
 
 	"lockd/internal/pb"
@@ -30,13 +29,13 @@ type permanentError struct{ error }
 
 // A dialer connects to nodes. Any goroutine may use it.
 type dialer struct {
+	resolver
 	config                 *Config
-	lookUp                 func(ctx context.Context, host string) ([]string, error) // DNS, except in tests
 	ca, certificate, token *credential
 }
 
 func newDialer(config *Config) (d *dialer, err error) {
-	d = &dialer{config: config, lookUp: net.DefaultResolver.LookupHost}
+	d = &dialer{config: config, resolver: resolver{lookUp: net.DefaultResolver.LookupHost, hosts: map[string]*hostQuery{}}}
 	if d.ca, err = newCredential(config, "CA file", parseCA, config.CAFile); err != nil {
 		return nil, err
 	}
@@ -93,8 +92,7 @@ func hostOf(address string) string {
 // connect opens a socket to the first IP address of the host that accepts it.
 func (d *dialer) connect(ctx context.Context, to dial) (socket net.Conn, err error) {
 	host, port, _ := net.SplitHostPort(to.address)
-	ips, err := d.lookUp(ctx, host)
-	sort.Strings(ips) // Name servers rotate them.
+	ips, err := d.resolve(ctx, host)
 	for i := 0; i < len(ips) && socket == nil; i++ {
 		socket, err = new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(ips[(to.turn+i)%len(ips)], port))
 	}

@@ -3,12 +3,13 @@ import itertools
 import random
 import socket
 import threading
+import time
 from collections import deque
 from typing import Any
 
 from .endpoints import Endpoint
 
-_REFRESH_TIMEOUT = 0.1  # seconds to wait for a look-up if the result of an earlier one is available
+_REFRESH_TIMEOUT = 0.1  # seconds for which a look-up can delay dials if an earlier one has succeeded
 
 
 class Addresses:
@@ -22,6 +23,7 @@ class Addresses:
         self._known: list[Any] = []  # from socket.getaddrinfo; sorted, because name servers rotate them
         self._turns = itertools.count(random.SystemRandom().getrandbits(16))
         self._last_error = ""
+        self._late_at = 0.0  # when dials stop waiting for the current look-up
         self._is_idle = threading.Event()
         self._is_idle.set()
 
@@ -29,6 +31,7 @@ class Addresses:
         """Starts a look-up unless one is in progress. If two threads race, both may start one, which is harmless."""
         if not self._is_idle.is_set():
             return
+        self._late_at = time.monotonic() + _REFRESH_TIMEOUT
         self._is_idle.clear()
         try:
             threading.Thread(target=self._look_up, name="lockd look-up", daemon=True).start()
@@ -44,7 +47,7 @@ class Addresses:
         Each call begins at the next address, because a frozen node still accepts connections.
         """
         self.look_up()
-        is_resolved = self._is_idle.wait(min(timeout, _REFRESH_TIMEOUT) if self._known else timeout)
+        is_resolved = self._is_idle.wait(max(0, self._late_at - time.monotonic()) if self._known else timeout)
         if not is_resolved and not self._known:
             raise TimeoutError("the name server does not answer")
         failure = OSError(self._last_error)

@@ -13,6 +13,9 @@ class Endpoint(NamedTuple):
     host: str
     port: int
 
+    def is_ip_address(self) -> bool:
+        return ":" in self.host or self.host.replace(".", "").isdigit()
+
     def __str__(self) -> str:
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 

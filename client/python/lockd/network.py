@@ -74,6 +74,10 @@ class Network:
         outputs = self._machine.outputs
         if outputs.accepted or outputs.denied:
             self._report_verdicts(now)
+        while outputs.learned:
+            if (endpoint := outputs.learned.pop()) not in self._addresses and not endpoint.is_ip_address():
+                self._addresses[endpoint] = Addresses(endpoint)
+                self._addresses[endpoint].look_up()
         for link_id, endpoint in outputs.dial:
             self._dial(link_id, endpoint, now)
         for link_id, data in outputs.send:

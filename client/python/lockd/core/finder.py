@@ -137,6 +137,7 @@ class LeaderFinder:
     def _learn(self, address: Endpoint | None) -> None:
         if address and address not in self._endpoints and address not in self._learned:
             self._learned.append(address)
+            self._outputs.learned.append(address)
 
     def _follow(self, leader: Endpoint | None) -> None:
         self._hint = leader

@@ -143,6 +143,7 @@ class Outputs:
         self.dial: list[tuple[int, Endpoint]] = []  # The driver responds with `Machine.greet`.
         self.send: list[tuple[int, bytes]] = []  # The driver buffers the bytes until the connection is established.
         self.close: list[int] = []
+        self.learned: list[Endpoint] = []  # The client may have to dial these when the name server is down.
         self.accepted: list[int] = []  # The cluster has served these links, so their credentials work.
         self.denied: list[tuple[int, str]] = []  # The next link should have other credentials than these.
         self.completed: list[Operation] = []

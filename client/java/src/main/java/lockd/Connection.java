@@ -10,6 +10,7 @@ import java.net.Socket;
 import java.security.GeneralSecurityException;
 import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.locks.LockSupport;
@@ -134,7 +135,7 @@ final class Connection {
   /** A handshake verifies one host, so each further host that the certificate may have takes another connection. */
   private Socket open(LeaderFinder.Address address, List<String> hosts, Credentials.Choice choice)
       throws IOException, GeneralSecurityException {
-    List<InetAddress> ips = address.lookUp();
+    List<InetAddress> ips = address.inTurn(new ArrayList<>(address.resolver.resolve()));
     SSLException first = null;
     for (String host : hosts) {
       connect(ips, address.endpoint.port());

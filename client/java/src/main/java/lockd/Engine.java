@@ -442,7 +442,10 @@ final class Engine {
     }
     link.dispatch(frame, now);
     if (reply instanceof Reply.Failure) return;
-    if (reply instanceof Reply.Members members) finder.onMembers(members.addresses());
+    if (reply instanceof Reply.Members members) {
+      finder.onMembers(members.addresses());
+      finder.addresses().forEach(each -> each.resolver.prefetch());
+    }
     if (reply instanceof Reply.Renewal) link.requestMembers(now);
     if (frame.opcode() == Frame.KEEP_ALIVE) {
       slowdown = 1;

@@ -5,7 +5,6 @@ import static lockd.Clock.NEVER;
 import static lockd.Clock.SECOND;
 
 import java.net.InetAddress;
-import java.net.UnknownHostException;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -41,24 +40,15 @@ final class LeaderFinder {
   /** What the client knows about an endpoint or a learned address. */
   static final class Address {
     final Endpoint endpoint;
+    final Resolver resolver;
     int refusals; // selects the credentials of the next dial
     private String error; // since a leader last served a request, or null
     private Failure failure; // in this search, or null
-    private volatile List<InetAddress> known;
     private int turn = ThreadLocalRandom.current().nextInt();
 
     Address(Endpoint endpoint) {
       this.endpoint = endpoint;
-    }
-
-    /** Returns the IP addresses to try, or the last known ones if DNS fails. It blocks, so a dial's thread calls it. */
-    List<InetAddress> lookUp() throws UnknownHostException {
-      try {
-        known = List.of(InetAddress.getAllByName(endpoint.host()));
-      } catch (UnknownHostException e) {
-        if (known == null) throw e;
-      }
-      return inTurn(new ArrayList<>(known));
+      resolver = new Resolver(endpoint);
     }
 
     /** Each call puts the next address first, because a frozen node still accepts connections. */
