@@ -78,6 +78,8 @@ func (c *Config) complete() error {
 		return fail(ErrInvalid, "Config.Timeout must be at least 1ms, as in 10*time.Second, not %v", c.Timeout)
 	case len(c.Owner) > ownerBytesMax:
 		return fail(ErrInvalid, "Config.Owner must have at most %d bytes, not %d", ownerBytesMax, len(c.Owner))
+	case strings.Contains(c.CAFile+c.CertFile+c.KeyFile, "-----BEGIN"):
+		return fail(ErrInvalid, "a CA, certificate or key must be a path, not the content of the file")
 	case c.TLS != nil && c.CAFile+c.KeyFile != "":
 		return fail(ErrInvalid, "Config.TLS cannot be combined with CAFile, CertFile or KeyFile")
 	case c.KeyFile != "" && c.CertFile == "":
@@ -106,6 +108,9 @@ func (c *Config) completeEndpoints() error {
 	}
 	if len(texts) == 0 {
 		return fail(ErrInvalid, "Config.Endpoints must not be empty: give the address of at least one node")
+	}
+	if strings.Contains(strings.Join(texts, ","), "@") { // A password can contain commas.
+		return fail(ErrInvalid, "an endpoint cannot contain a user name or password; use a token file or a certificate")
 	}
 	c.Endpoints = nil
 	for _, text := range texts {

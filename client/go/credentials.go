@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"reflect"
 	"sync"
 	"time"
+	"unicode/utf16"
 )
 
 const (
@@ -78,10 +80,24 @@ func (c *credential) load() (v *version, err error) {
 		if len(content) > fileBytesMax {
 			return nil, fmt.Errorf("%s is larger than 1 MiB", path)
 		}
-		v.files = append(v.files, content)
+		v.files = append(v.files, toUTF8(content))
 	}
 	v.value, err = c.parse(v.files)
 	return v, err
+}
+
+// toUTF8 decodes a file by its byte order mark. Windows PowerShell writes such files.
+func toUTF8(content []byte) []byte {
+	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+		if len(content) >= 2 && order.Uint16(content) == 0xFEFF {
+			units := make([]uint16, len(content)/2)
+			for i := range units {
+				units[i] = order.Uint16(content[2*i:])
+			}
+			return []byte(string(utf16.Decode(units[1:])))
+		}
+	}
+	return bytes.TrimPrefix(content, []byte("\uFEFF"))
 }
 
 // reload reads the files again, unless one is a pipe or the like, which could block.
@@ -177,14 +193,18 @@ func parseCA(files [][]byte) (any, error) {
 }
 
 func parseCertificate(files [][]byte) (any, error) {
-	certificate, err := tls.X509KeyPair(files[0], files[len(files)-1])
+	key := files[len(files)-1]
+	certificate, err := tls.X509KeyPair(files[0], key)
+	if err != nil && bytes.Contains(key, []byte("ENCRYPTED")) {
+		err = errors.New("the key needs a passphrase; decrypt it, or set Config.TLS")
+	}
 	return &certificate, err
 }
 
 func parseToken(files [][]byte) (any, error) {
-	token := bytes.TrimSpace(bytes.TrimPrefix(files[0], []byte("\uFEFF")))
+	token := bytes.TrimSpace(files[0])
 	if len(token) < 16 || len(token) > 256 || bytes.IndexByte(token, 0) >= 0 {
-		return nil, errors.New("an access token is UTF-8 text of 16 to 256 bytes")
+		return nil, errors.New("an access token is text of 16 to 256 bytes, in UTF-8 or in UTF-16 with a byte order mark")
 	}
 	return token, nil
 }

@@ -25,6 +25,8 @@ def parse_endpoints(given: str | Iterable[str] | None) -> list[Endpoint]:
     if given is None:
         given = _entries(os.environ.get("LOCKD_ENDPOINTS", "")) or ["127.0.0.1"]
     texts = [given] if isinstance(given, str) else list(given) if isinstance(given, Iterable) else None
+    if "@" in repr(texts or given):  # This comes first, because the other messages quote their input.
+        raise ValueError("an endpoint cannot contain a user name or password; use a token file or a certificate")
     if texts is None or not all(isinstance(text, str) for text in texts):
         raise TypeError(f"endpoints must be a string such as 'node-a:7420,node-b:7420' or a list of strings, not {given!r}")
     if not (entries := _entries(",".join(texts))):

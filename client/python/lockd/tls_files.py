@@ -13,6 +13,11 @@ File = str | os.PathLike[str]
 _FILE_BYTES_MAX = 1024 * 1024
 _SETTINGS = ("check_hostname", "verify_mode", "verify_flags", "options", "minimum_version", "maximum_version",
              "hostname_checks_common_name")
+_CAUSES: dict[str | None, str] = {  # by SSLError.reason
+    "NO_CERTIFICATE_OR_CRL_FOUND": "the CA file has no certificate in PEM format",
+    **dict.fromkeys(("KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"), "the key does not belong to the certificate"),
+    **dict.fromkeys((None, "PEM_LIB"), "a certificate or the key is missing from its file, damaged, or not in PEM format"),
+}
 
 
 class TlsFiles(NamedTuple):
@@ -45,6 +50,9 @@ def tls_context(authority: File, certificate: File | None = None, key: File | No
             self.lockd_files = None
             super().set_default_verify_paths()
 
+    names = ", ".join(str(file) for file in (authority, certificate, key) if file)
+    if "-----BEGIN" in names:
+        raise ValueError("a CA, certificate or key must be a path, not the content of the file")
     context = Context(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.hostname_checks_common_name = False
@@ -53,12 +61,24 @@ def tls_context(authority: File, certificate: File | None = None, key: File | No
         files = _find_files(authority, (certificate, key or certificate) if certificate else ())
         context.load_verify_locations(authority)
         if certificate:
-            context.load_cert_chain(certificate, key)
-    except OSError as error:
-        names = ", ".join(str(file) for file in (authority, certificate, key) if file)
-        raise ValueError(f"cannot load the TLS files {names}: {error}") from error
+            context.load_cert_chain(certificate, key, password=None if _has_terminal() else _refuse_passphrase)
+    except (OSError, ValueError) as error:
+        raise ValueError(f"cannot load the TLS files {names}: {_explain(error)}") from error
     context.lockd_files = files
     return context
+
+
+def _has_terminal() -> bool:
+    """Without a terminal, OpenSSL would wait for a passphrase on the program's input."""
+    try:
+        os.close(os.open("/dev/tty", os.O_RDONLY))
+    except OSError:
+        return os.isatty(0)
+    return True
+
+
+def _explain(error: Exception) -> str:
+    return _CAUSES.get(getattr(error, "reason", ""), str(error))
 
 
 def _find_files(authority: File, identity: tuple[File, ...]) -> TlsFiles | None:

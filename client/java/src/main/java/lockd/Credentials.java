@@ -9,6 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -25,7 +26,13 @@ final class Credentials {
   private static final int FILE_BYTES_MAX = 1 << 20;
 
   /** What the application has configured. Each part may be null. */
-  record Sources(SSLContext context, Path authority, Path certificate, Path key, Path tokenFile) {}
+  record Sources(SSLContext context, Path authority, Path certificate, Path key, Path tokenFile) {
+    Sources {
+      if (Arrays.asList(authority, certificate, key).toString().contains("-----BEGIN")) {
+        throw new IllegalArgumentException("a CA, certificate or key must be a path, not the content of the file");
+      }
+    }
+  }
 
   /** The contents of the files. Each part may be null. */
   private record Version(String authority, String certificate, String key, String token) {}
@@ -110,7 +117,9 @@ final class Credentials {
     String text = read(sources.tokenFile, previous);
     if (text == null) return null;
     String token = text.replace("\uFEFF", "").strip();
-    if (token.contains("\0") || token.contains("\uFFFD")) throw new IOException("the token file is not text");
+    if (token.contains("\0") || token.contains("\uFFFD")) {
+      throw new IOException("the token file is not text in UTF-8, or in UTF-16 with a byte order mark");
+    }
     LockRequest.encode("the access token", token, 16, 256);
     return token;
   }

@@ -21,6 +21,10 @@ record Endpoint(String host, int port) {
 
   /** Parses a comma-separated list, and skips its empty entries. */
   static List<Endpoint> parseList(String list) {
+    if (list.contains("@")) {
+      throw new IllegalArgumentException(
+          "an endpoint cannot contain a user name or password; use a token file or a certificate");
+    }
     List<Endpoint> parsed = new ArrayList<>();
     for (String entry : list.split(",")) {
       if (entry.isBlank()) continue;

@@ -14,6 +14,7 @@ import java.security.PublicKey;
 import java.security.Signature;
 import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
+import java.security.spec.InvalidKeySpecException;
 import java.security.spec.PKCS8EncodedKeySpec;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -74,7 +75,12 @@ final class Pem {
           : "the key file has no private key in PEM format");
     }
     String algorithm = owner.getAlgorithm();
-    PrivateKey key = KeyFactory.getInstance(algorithm).generatePrivate(new PKCS8EncodedKeySpec(keys.get(0)));
+    PrivateKey key;
+    try {
+      key = KeyFactory.getInstance(algorithm).generatePrivate(new PKCS8EncodedKeySpec(keys.get(0)));
+    } catch (InvalidKeySpecException e) {
+      throw new GeneralSecurityException("the key is damaged, or does not belong to the certificate", e);
+    }
     if (algorithm.equals("RSASSA-PSS")) return key; // Its signatures need parameters, so only the handshake checks it.
     Signature signature = Signature.getInstance(
         algorithm.equals("RSA") ? "SHA256withRSA" : algorithm.equals("EC") ? "SHA256withECDSA" : algorithm);
