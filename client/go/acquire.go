@@ -89,11 +89,22 @@ func (s *session) warnOfOwnHolds() {
 		}
 		for _, name := range a.names() {
 			if held[name] && a.stage == stageWaiting {
-				s.client.config.warn("still waiting for %q after %.0f s, which this client itself holds; "+
-					"if the holder waits for this request, that is a deadlock", name, ownWaitMax.Seconds())
+				s.client.warnOfOwnHold(name)
 				break
 			}
 		}
+	}
+}
+
+// warnOfOwnHold logs each name once a minute, however many goroutines wait for it.
+func (c *Client) warnOfOwnHold(name string) {
+	if time.Since(c.ownWaitsAt) > time.Minute {
+		c.ownWaits, c.ownWaitsAt = map[string]bool{}, time.Now()
+	}
+	if !c.ownWaits[name] {
+		c.ownWaits[name] = true
+		c.config.warn("still waiting for %q after %.0f s, which this client itself holds; "+
+			"if the holder waits for this request, that is a deadlock", name, ownWaitMax.Seconds())
 	}
 }
 

@@ -46,7 +46,9 @@ type Client struct {
 	connected    *event   // the end of the next search
 	reads        int      // in progress
 	usedAt       time.Time
-	warnAt       time.Time     // of an outage, or zero
+	warnAt       time.Time       // of an outage, or zero
+	ownWaits     map[string]bool // the names in the warnings of warnOfOwnHolds since ownWaitsAt
+	ownWaitsAt   time.Time
 	slowdown     time.Duration // a factor, which keeps the client from redialing a slow leader forever
 	isSupervised bool
 	isClosing    bool

@@ -75,6 +75,8 @@ class Driver:
         self._pending: set[Operation] = set()
         self._names_of_parent: set[bytes] = set(parent._holds_by_name) if parent else set()
         self._waits: deque[tuple[float, Hold]] = deque()  # queued requests, each with the time of its next check
+        self._wait_warnings: set[str] = set()
+        self._repeat_warnings_at = 0.0
         self._revoked: deque[tuple[float, Hold]] = deque()  # each with a time when any `remaining` it reported is over
         self._is_closed = self._is_abandoned = self._is_exiting = False
         self._last_drain: Drain | None = None
@@ -366,9 +368,17 @@ class Driver:
         else:
             holder = ""
         if holder and not is_new:
-            self._machine.outputs.warnings.append(f"still waiting for lock '{request.spec.name}', which {holder}")
+            self._warn_of_wait(f"still waiting for lock '{request.spec.name}', which {holder}", now)
         else:
             self._waits.append((now + _WAIT_CHECK_INTERVAL, request))
+
+    def _warn_of_wait(self, warning: str, now: float) -> None:
+        """Logs each warning once a minute, however many requests cause it."""
+        if now >= self._repeat_warnings_at:
+            self._wait_warnings, self._repeat_warnings_at = set(), now + 60
+        if warning not in self._wait_warnings:
+            self._wait_warnings.add(warning)
+            self._machine.outputs.warnings.append(warning)
 
     def _notify(self, operation: Operation) -> None:
         notify, operation.notify = operation.notify, None

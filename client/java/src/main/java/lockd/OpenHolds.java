@@ -2,9 +2,11 @@ package lockd;
 
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
 
@@ -16,6 +18,7 @@ final class OpenHolds {
   private final Set<HoldState> all = new LinkedHashSet<>();
   private final Set<HoldState> limited = new HashSet<>(); // Their maximum hold time is running.
   private final Set<HoldState> dropped = new HashSet<>();
+  private final Map<String, Long> warnedAt = new HashMap<>(); // of long waits in the last minute, by name
   private boolean isInJeopardy;
   private long nextScanAt;
 
@@ -94,9 +97,12 @@ final class OpenHolds {
       for (LockRequest.Claim claim : waiter.request.claims) awaited.add(claim.name());
     }
     if (awaited.isEmpty()) return;
+    warnedAt.values().removeIf(time -> now - time > 60 * Clock.SECOND);
+    awaited.removeAll(warnedAt.keySet());
     List<String> own = all.stream().flatMap(hold -> hold.request.claims.stream()).map(LockRequest.Claim::name)
         .filter(awaited::contains).distinct().toList();
     if (own.isEmpty()) return;
+    for (String name : own) warnedAt.put(name, now);
     Threads.warn("still waiting for " + quote(own) + " after " + OWN_WAIT_SECONDS + " s, which this client itself "
         + "holds; if the holder waits for this request, that is a deadlock", null);
   }
