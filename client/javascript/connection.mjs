@@ -1,10 +1,11 @@
 // Turns the options and the LOCKD_ variables into endpoints and credentials.
+import {X509Certificate, createPrivateKey} from "node:crypto";
 import {readFileSync, statSync} from "node:fs";
 import {Agent} from "node:https";
 import {resolve} from "node:path";
 import {createSecureContext} from "node:tls";
 import {isDeepStrictEqual} from "node:util";
-import {failure, send, stopwatch} from "./lockd.mjs";
+import {failure, refusePasswords, send, stopwatch} from "./lockd.mjs";
 import {check} from "./request.mjs";
 
 /** @import {Cluster, Send} from "./lockd.mjs" */
@@ -14,6 +15,7 @@ import {check} from "./request.mjs";
 const RELOAD_MS = 1000;
 const REFUSAL_MS = 10_000; // how long a node gets the previous credentials after it has refused the new ones
 const IDLE_MS = 5000; // A node or proxy must not be the first to close an idle connection.
+const TRUST_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex"); // what `openssl x509 -addtrust serverAuth` appends
 
 /** @type {(list: unknown) => string[]} */
 const entries = (list) => String(list ?? "").split(",").map((entry) => entry.trim()).filter(Boolean);
@@ -21,6 +23,7 @@ const entries = (list) => String(list ?? "").split(",").map((entry) => entry.tri
 /** @type {(given: string | readonly string[] | undefined) => string[]} */
 export function parseEndpoints(given) {
   const urls = entries(given).map((url) => url.replace(/\/+$/, ""));
+  refusePasswords(urls);
   const wrong = urls.length === 0 ? given ?? "" : urls.find((url) => !/^https?:\/\//.test(url) || !URL.canParse(url));
   check(wrong === undefined, `endpoints or LOCKD_ENDPOINTS must be URLs of the HTTP API, such as http://node1:7423, not "${wrong}"`);
   return urls;
@@ -40,6 +43,36 @@ function withVariables(options) {
   const scheme = all.caFile || all.certFile || all.tls || all.dispatcher || all.tokenFile || all.accessToken ? "https" : "http";
   all.endpoints = entries(variable("ENDPOINTS")).map((entry) => entry.replace(/^([\w.-]+|\[.+\])(:7420)?$/, `${scheme}://$1:7423`));
   return all;
+}
+
+/** @type {(path: string) => string} Windows PowerShell writes UTF-16. */
+function readText(path) {
+  const bytes = readFileSync(path);
+  if (bytes[0] === 0xfe && bytes[1] === 0xff) bytes.swap16();
+  return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8").replace(/^\uFEFF/, "");
+}
+
+/**
+ * Marks each CA as trusted, so that an intermediate needs no root. Node.js 18 lacks `allowPartialTrustChain`.
+ * @type {(pem: string) => string}
+ */
+function trusted(pem) {
+  return pem.replace(/-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----/g, (_, base64) => {
+    const lines = Buffer.concat([Buffer.from(base64, "base64"), TRUST_FOR_SERVERS]).toString("base64").replace(/.{1,64}/g, "$&\n");
+    return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----`;
+  });
+}
+
+/**
+ * Node.js ignores an empty file or a key of the wrong type, and would then trust the system's CAs or connect anonymously.
+ * @type {(ca?: string, cert?: string, key?: string) => void}
+ */
+function checkPem(ca, cert, key = "") {
+  check([ca, cert].every((pem) => pem?.includes("CERTIFICATE-----") ?? true), "a file has no certificate in the PEM format");
+  if (!cert) return;
+  check(key.includes("PRIVATE KEY-----"), "there is no private key in the PEM format");
+  check(!/BEGIN ENCRYPTED|4,ENCRYPTED/.test(key), "the key needs a passphrase; decrypt it with openssl pkey, or use the option tls");
+  check(new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)), "there is a mismatch between the key and the certificate");
 }
 
 /** The content of the files. A new version that loads may still be wrong, so the last one that has worked is kept. */
@@ -100,13 +133,13 @@ class Credentials {
   /** @type {(known?: Version[]) => Version} */
   #load(known = []) {
     try {
-      const contents = this.#paths.map((path) => path && readFileSync(path, "utf8")), [ca, cert, key, text] = contents;
+      const contents = this.#paths.map((path) => path && readText(path)), [ca, cert, key, text] = contents;
       const same = known.find((version) => isDeepStrictEqual(version.contents, contents)), token = text?.trim();
       if (same) return same;
-      // Node.js ignores an empty file, and would then trust the system's CAs or connect anonymously.
-      check([ca, cert, key].every((pem) => pem?.includes("-----BEGIN") ?? true), "a certificate or key is not in the PEM format");
-      check(token === undefined || /^[ -~]{16,256}$/.test(token), "an access token is ASCII text of 16 to 256 bytes");
-      const secureContext = this.#tls && createSecureContext({ca, cert, key, ...this.#tls});
+      checkPem(ca, cert, key);
+      check(token === undefined || /^[ -~]{16,256}$/.test(token),
+        "an access token has 16 to 256 ASCII characters, saved as UTF-8, or as UTF-16 with a byte order mark");
+      const secureContext = this.#tls && createSecureContext({ca: ca && trusted(ca), cert, key, ...this.#tls});
       const agent = this.#tls && new Agent({keepAlive: true, timeout: IDLE_MS, secureContext, ...this.#tls});
       return {contents, agent, token, refusals: new Map()};
     } catch (/** @type {any} */ error) {
@@ -134,10 +167,15 @@ export function connection(given, log) {
   check(typeof (tls ?? {}) === "object", "tls must be an object, such as {ca, cert, key}");
   check(!tokenFile || !accessToken, "set only one of: tokenFile, accessToken");
   check(certFile || !keyFile, `the key ${keyFile} needs its certificate: set certFile or LOCKD_CERTIFICATE`);
+  // The error of `Headers` would quote the access token.
+  check(!accessToken || !/[\0\r\n]/.test(accessToken.trim()), "accessToken must be one line of text; to read a file, use tokenFile");
   const headers = new Headers(accessToken ? {Authorization: `Bearer ${accessToken.trim()}`} : {});
   const init = /** @type {RequestInit} */ ({headers, dispatcher});
-  if (!caFile && !certFile && !tls && !tokenFile) return {endpoints, init};
   const plain = endpoints.find((url) => !url.startsWith("https:"));
+  if (!caFile && !certFile && !tls && !tokenFile) {
+    if (accessToken && plain) log(`lockd: the access token is sent unencrypted to ${plain}; use https://`);
+    return {endpoints, init};
+  }
   check(!plain, `TLS settings and a token file need endpoints with https://, not ${plain}`);
   return {endpoints, init, send: new Credentials(options, log).send};
 }

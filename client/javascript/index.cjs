@@ -47,9 +47,10 @@ __export(index_exports, {
 });
 module.exports = __toCommonJS(index_exports);
 var import_node_async_hooks = require("node:async_hooks");
-var import_node_os = require("node:os");
+var import_node_os2 = require("node:os");
 
 // connection.mjs
+var import_node_crypto2 = require("node:crypto");
 var import_node_fs = require("node:fs");
 var import_node_https2 = require("node:https");
 var import_node_path = require("node:path");
@@ -58,16 +59,21 @@ var import_node_util2 = require("node:util");
 
 // lockd.mjs
 var import_node_crypto = require("node:crypto");
-var import_promises = require("node:dns/promises");
+var import_node_dns = __toESM(require("node:dns"), 1);
 var import_node_events = require("node:events");
 var import_node_http = __toESM(require("node:http"), 1);
 var import_node_https = __toESM(require("node:https"), 1);
+var import_node_os = __toESM(require("node:os"), 1);
 var import_consumers = require("node:stream/consumers");
-var import_promises2 = require("node:timers/promises");
+var import_promises = require("node:timers/promises");
 var USABLE = 0.9;
+var REACHED = 0.7;
 var CONFIRM_MS = 1e4;
 var RETRY_MS = 500;
 var CONNECT_MS = 100;
+var LOOKUP_MS = 150;
+var REFRESH_MS = 3e4;
+var UPTIME_TICK_MS = 10;
 var WAITERS_MAX = 32;
 var BATCH = 8;
 var UNDO_MS = 1e3;
@@ -76,37 +82,80 @@ var BACKGROUND_MS = 15e3;
 var OPTIONAL = ["confirm_within_ms", "poll_ms"];
 var failure = (code, message, cause) => Object.assign(new Error(message, { cause }), { code });
 var outage = (problem, cause) => failure("unavailable", `no lockd node replied in time${problem ? `: ${problem}` : ""}`, cause);
-function stopwatch(steady = performance.now(), wall = Date.now()) {
-  return () => Math.max(performance.now() - steady, Date.now() - wall);
+function refusePasswords(endpoints) {
+  const hasPassword = endpoints.some((url) => url.includes("@") && !(URL.canParse(url) && /^https?:\/\/[^/@]+\//.test(url)));
+  if (hasPassword) throw failure("invalid", "an endpoint cannot contain a user name or password; use a certificate or an access token");
 }
-async function dispatch(url, init) {
+var coarseNow = () => process.platform === "linux" ? 1e3 * import_node_os.default.uptime() : Date.now();
+function stopwatch(steady = performance.now(), coarse = coarseNow()) {
+  return () => Math.max(performance.now() - steady, coarseNow() - coarse - UPTIME_TICK_MS);
+}
+var hosts = /* @__PURE__ */ new Map();
+async function lookUp(name) {
+  const host = hosts.get(name) ?? { addresses: [], age: stopwatch() };
+  hosts.set(name, host);
+  host.pending ??= new Promise((resolve2) => {
+    host.age = stopwatch();
+    import_node_dns.default.lookup(name, { all: true, hints: process.platform === "win32" ? 0 : import_node_dns.default.ADDRCONFIG }, (error, addresses) => {
+      resolve2(Object.assign(host, { error, addresses: error ? host.addresses : addresses }));
+    });
+  }).catch((error) => host.error = error).finally(() => host.pending = void 0);
+  if (host.addresses.length === 0) await host.pending;
+  else await Promise.race([host.pending, (0, import_promises.setTimeout)(Math.max(0, LOOKUP_MS - host.age()), null, { ref: false })]);
+  return { ...host, isStale: host.addresses.length > 0 && Boolean(host.pending ?? host.error) };
+}
+function lookup(name, { all, family }, done) {
+  lookUp(name).then(({ addresses, error }) => {
+    const usable = addresses.filter((each) => !family || each.family === family);
+    if (usable.length === 0) done(error ?? failure("ENOTFOUND", `${name} has no IPv${family} address`));
+    else done(null, all ? usable : usable[0].address, usable[0].family);
+  });
+}
+function nameIn(url) {
+  const hostname2 = URL.canParse(url) ? new URL(url).hostname : "";
+  return /^[\d.]*$|^\[/.test(hostname2) ? void 0 : hostname2;
+}
+async function dispatch(url, init, address) {
   const { dispatcher, method, headers, body, signal } = (
     /** @type {any} */
     init
   );
   if (!dispatcher?.request) return fetch(url, init);
-  const { origin, pathname, search } = new URL(url);
-  const request = { origin, path: pathname + search, method, headers: Object.fromEntries(headers), body, signal };
+  const target = new URL(url), all = { ...Object.fromEntries(headers), ...address && { host: target.host } };
+  if (address) target.hostname = address.includes(":") ? `[${address}]` : address;
+  const request = { origin: target.origin, path: target.pathname + target.search, method, headers: all, body, signal };
   const response = await dispatcher.request(request), status = response.statusCode, content = await response.body.text();
   return status >= 300 && status < 400 ? fetch(url, init) : new Response(content || null, { status });
 }
-async function send(url, init, round, agent) {
+async function sendDirectly(url, init, address, agent) {
   const { dispatcher, method, headers, body, signal } = (
     /** @type {any} */
     init
   ), { protocol, host, hostname: hostname2 } = new URL(url);
-  const mayChoose = round % 2 === 0 && !dispatcher && (agent || protocol === "http:");
-  const all = mayChoose ? await (0, import_promises.lookup)(hostname2, { all: true }).catch(() => []) : [];
-  const addresses = all.filter(({ family }) => family === all[0].family);
-  const chosen = addresses.length > 1 && { hostname: addresses[round / 2 % addresses.length].address };
-  if (!chosen && !agent) return dispatch(url, init);
-  const options = { ...chosen, method, headers: { ...Object.fromEntries(headers), host }, signal, agent: agent ?? false };
+  if (dispatcher) return dispatch(url, init, address ?? hosts.get(hostname2)?.addresses[0].address);
+  const options = { ...address && { hostname: address }, method, headers: { ...Object.fromEntries(headers), host }, signal, lookup };
   const response = await new Promise((resolve2, reject) => {
-    (agent ? import_node_https.default : import_node_http.default).request(url, options, resolve2).on("error", reject).end(body);
+    const request = (protocol === "https:" ? import_node_https.default : import_node_http.default).request(url, { ...options, agent: agent ?? false }, resolve2);
+    request.on("socket", (socket) => request.reusedSocket || socket.once("secureConnect", () => init.onHandshake?.()));
+    request.on("error", reject).end(body);
   });
   const status = response.statusCode, content = await (0, import_consumers.text)(response);
-  if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${options.hostname}`);
+  if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname2}`);
   return new Response(content || null, { status });
+}
+async function send(url, init, round, agent) {
+  const name = nameIn(url), sendByName = () => agent ? sendDirectly(url, init, void 0, agent) : dispatch(url, init);
+  if (!name || !hosts.get(name)?.addresses.length) return sendByName();
+  if (round % 2 === 0) {
+    const { addresses: all, isStale } = await lookUp(name), addresses = all.filter(({ family }) => family === all[0].family);
+    const mayChoose = agent || url.startsWith("http:") && !init.dispatcher || isStale;
+    if (mayChoose && addresses.length > 1) return sendDirectly(url, init, addresses[round / 2 % addresses.length].address, agent);
+    return isStale ? sendDirectly(url, init, void 0, agent) : sendByName();
+  }
+  const first = sendByName();
+  if (agent || !url.endsWith("/renew")) return first;
+  const second = (0, import_promises.setTimeout)(LOOKUP_MS, name, { signal: init.signal }).then(lookUp).then(({ isStale }) => isStale ? sendDirectly(url, init) : first).then((response) => response.ok ? response : first);
+  return Promise.any([first, second]).catch(() => first);
 }
 function uncached(given, round) {
   const headers = new Headers(given);
@@ -122,6 +171,9 @@ async function call(cluster, path, body, limit, stop) {
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
   (0, import_node_events.setMaxListeners)(1e3, signal);
   const init = { ...cluster.init, method: body ? "POST" : "GET" };
+  for (const name of cluster.endpoints.map(nameIn)) {
+    if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
+  }
   const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
   let reply, lastError, problem = "", attempts = 0, unsent = 0;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
@@ -129,8 +181,9 @@ async function call(cluster, path, body, limit, stop) {
     const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
     const own = new AbortController();
     open.add(own);
-    const round = Math.ceil(number / cluster.endpoints.length);
-    const request = { ...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal };
+    let isReached = false;
+    const round = Math.ceil(number / cluster.endpoints.length), onHandshake = () => isReached = true;
+    const request = { ...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, onHandshake };
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
       const { status, ok } = response;
       const isTemporary = status >= 500 || status === 408 || body?.lease && [404, 421, 429].includes(status);
@@ -146,14 +199,15 @@ async function call(cluster, path, body, limit, stop) {
       lastError = error;
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
       if (!signal.aborted) cluster.problem = problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
-      return (0, import_promises2.setTimeout)(100);
-    }).finally(() => open.delete(own));
+      return (0, import_promises.setTimeout)(100);
+    }).finally(() => open.delete(own) && own.abort());
     const mayOverlap = !body || path === "leases/renew";
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
     const overlap = mayOverlap ? Math.max(RETRY_MS, elapsed() / 4, Number(cluster.unanswered) * CONNECT_MS) : Infinity;
-    const timeout = Math.max(0, Math.min(patience, overlap, limit - elapsed()));
-    await Promise.race([attempt, (0, import_promises2.setTimeout)(timeout, null, { signal }).catch(() => {
+    const wait = (ms) => Promise.race([attempt, (0, import_promises.setTimeout)(Math.max(0, Math.min(ms, limit - elapsed())), null, { signal }).catch(() => {
     })]);
+    await wait(Math.min(patience, overlap));
+    if (isReached) await wait(REACHED * patience - age());
   }
   done.abort();
   for (const own of open) own.abort();
@@ -166,7 +220,7 @@ async function findNode(cluster, limit, stop) {
   if (cluster.endpoints.length > 1) await call(cluster, "openapi.json", void 0, limit, stop).catch(() => {
   });
 }
-var nextCycle = import_promises2.setImmediate;
+var nextCycle = import_promises.setImmediate;
 var paced = 0;
 var lastBatch = Promise.resolve();
 function pace() {
@@ -183,7 +237,7 @@ async function awaitGrant(cluster, body, limit, cancel) {
     } catch (error) {
       if (isQueued && error?.code === "limit") {
         if (body.wait_ms === 0) throw failure(error.code, error.message);
-        await (0, import_promises2.setTimeout)(Math.min(cluster.ttl_ms, CONFIRM_MS) / 10, null, { signal: cancel }).catch(() => {
+        await (0, import_promises.setTimeout)(Math.min(cluster.ttl_ms, CONFIRM_MS) / 10, null, { signal: cancel }).catch(() => {
         });
         continue;
       }
@@ -201,7 +255,7 @@ async function inTurn(cluster, { locks, name, mode, permits, of, wait_ms }, canc
   try {
     if (queue.size > WAITERS_MAX) {
       const signal = AbortSignal.any([turn.signal, cancel ?? turn.signal]);
-      await (0, import_promises2.setTimeout)(Math.min(wait_ms < 0 ? Infinity : wait_ms, 2 ** 31 - 1), null, { signal }).catch(() => {
+      await (0, import_promises.setTimeout)(Math.min(wait_ms < 0 ? Infinity : wait_ms, 2 ** 31 - 1), null, { signal }).catch(() => {
       });
     }
     return await request();
@@ -238,7 +292,7 @@ async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
     } catch (error) {
       const undone = (grant || sent.has(body) && error?.attempts !== 1) && undo(cluster, body, grant).catch(() => {
       });
-      if (undone && error?.code !== "unavailable") await Promise.race([undone, (0, import_promises2.setTimeout)(UNDO_MS, null, { ref: false })]);
+      if (undone && error?.code !== "unavailable") await Promise.race([undone, (0, import_promises.setTimeout)(UNDO_MS, null, { ref: false })]);
       const isHoldTooShort = grant && Number(request.max_hold_ms || Infinity) < window;
       if (error?.code !== "lost" || isHoldTooShort || cancel?.aborted) throw error;
       await undone;
@@ -250,7 +304,7 @@ function persist(cluster, total, attempt) {
   const isOutage = (result) => result.then(() => false, (error) => error?.code === "unavailable");
   (async () => {
     for (let result = first, last = 0; await isOutage(result); last++) {
-      await (0, import_promises2.setTimeout)(BACKGROUND_MS - performance.now() % BACKGROUND_MS, null, { ref: false });
+      await (0, import_promises.setTimeout)(BACKGROUND_MS - performance.now() % BACKGROUND_MS, null, { ref: false });
       if (elapsed() >= total) return;
       result = attempt({ ...cluster, last }, RELEASE_MS / 4);
     }
@@ -274,6 +328,7 @@ async function undo(cluster, body, grant) {
 }
 async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased, isUnused } = {}) {
   const { wait_ms = 0 } = request, waited = stopwatch(), ended = new AbortController();
+  refusePasswords(cluster.endpoints.map(String));
   if (!(cluster.ttl_ms > 0)) throw new TypeError("cluster.ttl_ms must be a positive number, such as 10000");
   if ("ttl_ms" in request || "secret" in request) throw new TypeError("omit ttl_ms and secret; set cluster.ttl_ms");
   if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");
@@ -290,7 +345,7 @@ async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased
   };
   (async () => {
     for (; ; ) {
-      await (0, import_promises2.setTimeout)(Math.max(0, Math.min(cluster.ttl_ms / 4 - grant.age(), left() + 2)), null, { signal: ended.signal });
+      await (0, import_promises.setTimeout)(Math.max(0, Math.min(cluster.ttl_ms / 4 - grant.age(), left() + 2)), null, { signal: ended.signal });
       if (!held()) return;
       const warning = setTimeout(() => held() && onJeopardy?.(), left() / 2);
       const renewal = await call(cluster, "leases/renew", { lease }, left(), ended.signal).finally(() => clearTimeout(warning));
@@ -373,9 +428,11 @@ function toRequest(names, options) {
 var RELOAD_MS = 1e3;
 var REFUSAL_MS = 1e4;
 var IDLE_MS = 5e3;
+var TRUST_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex");
 var entries = (list) => String(list ?? "").split(",").map((entry) => entry.trim()).filter(Boolean);
 function parseEndpoints(given) {
   const urls = entries(given).map((url) => url.replace(/\/+$/, ""));
+  refusePasswords(urls);
   const wrong = urls.length === 0 ? given ?? "" : urls.find((url) => !/^https?:\/\//.test(url) || !URL.canParse(url));
   check(wrong === void 0, `endpoints or LOCKD_ENDPOINTS must be URLs of the HTTP API, such as http://node1:7423, not "${wrong}"`);
   return urls;
@@ -390,6 +447,25 @@ function withVariables(options) {
   const scheme = all.caFile || all.certFile || all.tls || all.dispatcher || all.tokenFile || all.accessToken ? "https" : "http";
   all.endpoints = entries(variable("ENDPOINTS")).map((entry) => entry.replace(/^([\w.-]+|\[.+\])(:7420)?$/, `${scheme}://$1:7423`));
   return all;
+}
+function readText(path) {
+  const bytes = (0, import_node_fs.readFileSync)(path);
+  if (bytes[0] === 254 && bytes[1] === 255) bytes.swap16();
+  return bytes.toString(bytes[0] === 255 && bytes[1] === 254 ? "utf16le" : "utf8").replace(/^\uFEFF/, "");
+}
+function trusted(pem) {
+  return pem.replace(/-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----/g, (_, base64) => {
+    const lines = Buffer.concat([Buffer.from(base64, "base64"), TRUST_FOR_SERVERS]).toString("base64").replace(/.{1,64}/g, "$&\n");
+    return `-----BEGIN TRUSTED CERTIFICATE-----
+${lines}-----END TRUSTED CERTIFICATE-----`;
+  });
+}
+function checkPem(ca, cert, key = "") {
+  check([ca, cert].every((pem) => pem?.includes("CERTIFICATE-----") ?? true), "a file has no certificate in the PEM format");
+  if (!cert) return;
+  check(key.includes("PRIVATE KEY-----"), "there is no private key in the PEM format");
+  check(!/BEGIN ENCRYPTED|4,ENCRYPTED/.test(key), "the key needs a passphrase; decrypt it with openssl pkey, or use the option tls");
+  check(new import_node_crypto2.X509Certificate(cert).checkPrivateKey((0, import_node_crypto2.createPrivateKey)(key)), "there is a mismatch between the key and the certificate");
 }
 var Credentials = class {
   #paths;
@@ -442,12 +518,15 @@ var Credentials = class {
   /** @type {(known?: Version[]) => Version} */
   #load(known = []) {
     try {
-      const contents = this.#paths.map((path) => path && (0, import_node_fs.readFileSync)(path, "utf8")), [ca, cert, key, text2] = contents;
+      const contents = this.#paths.map((path) => path && readText(path)), [ca, cert, key, text2] = contents;
       const same = known.find((version) => (0, import_node_util2.isDeepStrictEqual)(version.contents, contents)), token = text2?.trim();
       if (same) return same;
-      check([ca, cert, key].every((pem) => pem?.includes("-----BEGIN") ?? true), "a certificate or key is not in the PEM format");
-      check(token === void 0 || /^[ -~]{16,256}$/.test(token), "an access token is ASCII text of 16 to 256 bytes");
-      const secureContext = this.#tls && (0, import_node_tls.createSecureContext)({ ca, cert, key, ...this.#tls });
+      checkPem(ca, cert, key);
+      check(
+        token === void 0 || /^[ -~]{16,256}$/.test(token),
+        "an access token has 16 to 256 ASCII characters, saved as UTF-8, or as UTF-16 with a byte order mark"
+      );
+      const secureContext = this.#tls && (0, import_node_tls.createSecureContext)({ ca: ca && trusted(ca), cert, key, ...this.#tls });
       const agent = this.#tls && new import_node_https2.Agent({ keepAlive: true, timeout: IDLE_MS, secureContext, ...this.#tls });
       return { contents, agent, token, refusals: /* @__PURE__ */ new Map() };
     } catch (error) {
@@ -471,19 +550,23 @@ function connection(given, log) {
   check(typeof (tls ?? {}) === "object", "tls must be an object, such as {ca, cert, key}");
   check(!tokenFile || !accessToken, "set only one of: tokenFile, accessToken");
   check(certFile || !keyFile, `the key ${keyFile} needs its certificate: set certFile or LOCKD_CERTIFICATE`);
+  check(!accessToken || !/[\0\r\n]/.test(accessToken.trim()), "accessToken must be one line of text; to read a file, use tokenFile");
   const headers = new Headers(accessToken ? { Authorization: `Bearer ${accessToken.trim()}` } : {});
   const init = (
     /** @type {RequestInit} */
     { headers, dispatcher }
   );
-  if (!caFile && !certFile && !tls && !tokenFile) return { endpoints, init };
   const plain = endpoints.find((url) => !url.startsWith("https:"));
+  if (!caFile && !certFile && !tls && !tokenFile) {
+    if (accessToken && plain) log(`lockd: the access token is sent unencrypted to ${plain}; use https://`);
+    return { endpoints, init };
+  }
   check(!plain, `TLS settings and a token file need endpoints with https://, not ${plain}`);
   return { endpoints, init, send: new Credentials(options, log).send };
 }
 
 // once.mjs
-var import_promises3 = require("node:timers/promises");
+var import_promises2 = require("node:timers/promises");
 var KEEP_PERIODS = 3;
 var KEEP_MS_MAX = 31 * 24 * 3600 * 1e3;
 var EARLY_MS_MAX = 500;
@@ -525,7 +608,7 @@ async function once(client, name, job, options) {
   check(typeof name === "string" && typeof job === "function", "once needs one name and a function");
   const { everyMs, period, keepMs, waitMs, ...holdOptions } = options, elapsed = stopwatch();
   const { key, keep, age } = periodOf({ everyMs, period, keepMs }, Date.now()), marker = `${name}/done/${key}`;
-  if (age < 0) await (0, import_promises3.setTimeout)(1 - age);
+  if (age < 0) await (0, import_promises2.setTimeout)(1 - age);
   let hasStarted = false;
   const runUnlessDone = async (lock) => {
     unusedLocks.add(lock);
@@ -577,6 +660,8 @@ var Client = class {
   #log;
   /** @type {Map<api.Lock, api.Claim[]>} */
   #holds = /* @__PURE__ */ new Map();
+  /** @type {Map<string, {count: number, isHeld?: boolean}>} the waits for the same names, and the cause of their last warning */
+  #waits = /* @__PURE__ */ new Map();
   /** @param {api.ClientOptions} options */
   constructor(options = {}) {
     checkOptions(options, [
@@ -593,7 +678,7 @@ var Client = class {
       "dispatcher",
       "log"
     ]);
-    const { ttlMs = 1e4, owner = `${(0, import_node_os.hostname)()}:${process.pid}`, log = console.warn } = options;
+    const { ttlMs = 1e4, owner = `${(0, import_node_os2.hostname)()}:${process.pid}`, log = console.warn } = options;
     check(ttlMs > 0, "ttlMs must be positive, such as 10000");
     const { timeoutMs = Math.min(ttlMs, TIMEOUT_MS) } = options;
     check(timeoutMs > 0, "timeoutMs must be positive, such as 10000");
@@ -609,16 +694,13 @@ var Client = class {
     if (request.wait_ms === -1 && own.some((a) => claims.some((b) => surelyConflict(a, b)))) {
       throw failure("deadlock", `this task already holds ${shown}; to wait in a task that outlives the hold, use detach()`);
     }
-    const warning = setTimeout(() => {
-      if (this.#holdsAnyOf(claims)) this.#log(`lockd: still waiting for ${shown}, which this client holds`);
-      else if (this.#cluster.problem) this.#log(`lockd: still waiting for ${shown}: ${this.#cluster.problem}`);
-    }, WARNING_DELAY_MS);
+    const endWait = this.#startWait(shown, claims);
     const held = await hold(this.#cluster, { ...request, owner: this.#owner }, options.signal, {
       onJeopardy: options.onJeopardy,
       onLost: (cause) => this.#log(`lockd: lost ${shown}: ${cause}`),
       onUnreleased: (cause) => this.#log(`lockd: ${shown} may stay locked until its TTL ends, because the release failed: ${cause}`),
       isUnused: () => unusedLocks.has(lock)
-    }).finally(() => clearTimeout(warning));
+    }).finally(endWait);
     let isReleased = false;
     const release = async () => {
       if (isReleased) return;
@@ -673,6 +755,25 @@ var Client = class {
   /** @type {api.Client["once"]} */
   once(name, job, options) {
     return once(this, name, job, options);
+  }
+  /**
+   * Warns of a long wait, once for all that want the same names. Returns a function that ends the wait.
+   * @type {(shown: string, claims: api.Claim[]) => () => void}
+   */
+  #startWait(shown, claims) {
+    const waits = this.#waits.get(shown) ?? { count: 0 };
+    this.#waits.set(shown, waits);
+    waits.count++;
+    const timer = setTimeout(() => {
+      const isHeld = this.#holdsAnyOf(claims), { problem } = this.#cluster;
+      if (isHeld === waits.isHeld || !(isHeld || problem)) return;
+      waits.isHeld = isHeld;
+      this.#log(`lockd: still waiting for ${shown}${isHeld ? ", which this client holds" : `: ${problem}`}`);
+    }, WARNING_DELAY_MS);
+    return () => {
+      clearTimeout(timer);
+      if (--waits.count === 0) this.#waits.delete(shown);
+    };
   }
   /** @param {api.Claim[]} claims */
   #holdsAnyOf(claims) {

@@ -31,6 +31,8 @@ export class Client {
   #log;
   /** @type {Map<api.Lock, api.Claim[]>} */
   #holds = new Map();
+  /** @type {Map<string, {count: number, isHeld?: boolean}>} the waits for the same names, and the cause of their last warning */
+  #waits = new Map();
 
   /** @param {api.ClientOptions} options */
   constructor(options = {}) {
@@ -53,16 +55,13 @@ export class Client {
     if (request.wait_ms === -1 && own.some((a) => claims.some((b) => surelyConflict(a, b)))) {
       throw failure("deadlock", `this task already holds ${shown}; to wait in a task that outlives the hold, use detach()`);
     }
-    const warning = setTimeout(() => {
-      if (this.#holdsAnyOf(claims)) this.#log(`lockd: still waiting for ${shown}, which this client holds`);
-      else if (this.#cluster.problem) this.#log(`lockd: still waiting for ${shown}: ${this.#cluster.problem}`);
-    }, WARNING_DELAY_MS);
+    const endWait = this.#startWait(shown, claims);
     const held = await hold(this.#cluster, {...request, owner: this.#owner}, options.signal, {
       onJeopardy: options.onJeopardy,
       onLost: (cause) => this.#log(`lockd: lost ${shown}: ${cause}`),
       onUnreleased: (cause) => this.#log(`lockd: ${shown} may stay locked until its TTL ends, because the release failed: ${cause}`),
       isUnused: () => unusedLocks.has(lock),
-    }).finally(() => clearTimeout(warning));
+    }).finally(endWait);
 
     let isReleased = false;
     const release = async () => {
@@ -124,6 +123,26 @@ export class Client {
   /** @type {api.Client["once"]} */
   once(name, job, options) {
     return once(this, name, job, options);
+  }
+
+  /**
+   * Warns of a long wait, once for all that want the same names. Returns a function that ends the wait.
+   * @type {(shown: string, claims: api.Claim[]) => () => void}
+   */
+  #startWait(shown, claims) {
+    const waits = this.#waits.get(shown) ?? {count: 0};
+    this.#waits.set(shown, waits);
+    waits.count++;
+    const timer = setTimeout(() => {
+      const isHeld = this.#holdsAnyOf(claims), {problem} = this.#cluster;
+      if (isHeld === waits.isHeld || !(isHeld || problem)) return;
+      waits.isHeld = isHeld;
+      this.#log(`lockd: still waiting for ${shown}${isHeld ? ", which this client holds" : `: ${problem}`}`);
+    }, WARNING_DELAY_MS);
+    return () => {
+      clearTimeout(timer);
+      if (--waits.count === 0) this.#waits.delete(shown);
+    };
   }
 
   /** @param {api.Claim[]} claims */

@@ -1,14 +1,17 @@
 // Locks through lockd's HTTP API, for Node.js 18.17 or newer. This is the core of the npm package, and also works when
 // copied alone. docs/javascript.md explains both.
 import {randomUUID} from "node:crypto";
-import {lookup} from "node:dns/promises";
+import dns from "node:dns";
 import {setMaxListeners} from "node:events";
 import http from "node:http";
 import https from "node:https";
+import os from "node:os";
 import {text} from "node:stream/consumers";
 import {setImmediate, setTimeout as sleep} from "node:timers/promises";
 
-/** @typedef {(url: string, init: RequestInit & {headers: Headers}, round: number, agent?: https.Agent) => Promise<Response>} Send */
+/** @typedef {RequestInit & {headers: Headers, signal: AbortSignal, dispatcher?: unknown, onHandshake?: () => void}} Attempt */
+/** @typedef {{addresses: dns.LookupAddress[], age: () => number, error?: unknown, pending?: Promise<unknown>}} Host */
+/** @typedef {(url: string, init: Attempt, round: number, agent?: https.Agent) => Promise<Response>} Send */
 /** @typedef {{last?: number, problem?: string, unanswered?: number, queues?: Map<string, Set<AbortController>>}} State of the calls */
 /** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit, send?: Send} & State} Cluster */
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
@@ -18,9 +21,13 @@ import {setImmediate, setTimeout as sleep} from "node:timers/promises";
 /** @typedef {{onJeopardy?: () => void, onLost?: Report, onUnreleased?: Report, isUnused?: () => boolean}} Listeners */
 
 const USABLE = 0.9; // The part of the TTL that a holder may use, because NTP can slow both clocks by up to a tenth.
+const REACHED = 0.7; // The part of the timeout that a live node gets. If it is cut off from the others, four more attempts fit.
 const CONFIRM_MS = 10_000; // how long a caller that vanishes during its wait can block the lock
 const RETRY_MS = 500; // Behind a load balancer, several attempts in a row can reach one frozen node.
 const CONNECT_MS = 100; // Each overlapping attempt opens a connection. A TLS handshake can take this long on a busy machine.
+const LOOKUP_MS = 150; // how long an attempt waits for a look-up, if the name has had addresses before
+const REFRESH_MS = 30_000; // between the look-ups of a name that no attempt needs yet
+const UPTIME_TICK_MS = 10;
 const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds would leave no time for the holder's renewals.
 const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
 const UNDO_MS = 1000; // how long a failed acquire waits for its withdrawal, because the program may exit next
@@ -34,44 +41,110 @@ export const failure = (code, message, cause) => Object.assign(new Error(message
 /** @type {(problem?: string, cause?: unknown) => Error} */
 const outage = (problem, cause) => failure("unavailable", `no lockd node replied in time${problem ? `: ${problem}` : ""}`, cause);
 
-/** Counts milliseconds. The first clock stops while the machine sleeps, and the second can be set back. */
-export function stopwatch(steady = performance.now(), wall = Date.now()) {
-  return () => Math.max(performance.now() - steady, Date.now() - wall);
+/** @type {(endpoints: string[]) => void} Errors and warnings quote the endpoints. */
+export function refusePasswords(endpoints) {
+  const hasPassword = endpoints.some((url) => url.includes("@") && !(URL.canParse(url) && /^https?:\/\/[^/@]+\//.test(url)));
+  if (hasPassword) throw failure("invalid", "an endpoint cannot contain a user name or password; use a certificate or an access token");
+}
+
+/** A clock that runs while the machine sleeps. Only on Linux is the uptime known to do so, and precise enough. */
+const coarseNow = () => (process.platform === "linux" ? 1000 * os.uptime() : Date.now());
+
+/** Counts milliseconds. The steady clock stops while the machine sleeps. */
+export function stopwatch(steady = performance.now(), coarse = coarseNow()) {
+  return () => Math.max(performance.now() - steady, coarseNow() - coarse - UPTIME_TICK_MS);
+}
+
+/** @type {Map<string, Host>} */
+const hosts = new Map();
+
+/**
+ * Looks up a name. If it has had addresses before, they stand in for a look-up that fails, or that waits for the resolver
+ * or for libuv's thread pool. The result is then stale.
+ * @type {(name: string) => Promise<Host & {isStale: boolean}>}
+ */
+async function lookUp(name) {
+  const host = hosts.get(name) ?? {addresses: [], age: stopwatch()};
+  hosts.set(name, host);
+  host.pending ??= new Promise((resolve) => {
+    host.age = stopwatch();
+    dns.lookup(name, {all: true, hints: process.platform === "win32" ? 0 : dns.ADDRCONFIG}, (error, addresses) => {
+      resolve(Object.assign(host, {error, addresses: error ? host.addresses : addresses}));
+    });
+  }).catch((error) => (host.error = error)).finally(() => (host.pending = undefined));
+  if (host.addresses.length === 0) await host.pending;
+  else await Promise.race([host.pending, sleep(Math.max(0, LOOKUP_MS - host.age()), null, {ref: false})]);
+  return {...host, isStale: host.addresses.length > 0 && Boolean(host.pending ?? host.error)};
+}
+
+/** @type {(name: string, options: dns.LookupOptions, done: (...result: any[]) => void) => void} `lookUp` for a socket */
+function lookup(name, {all, family}, done) {
+  lookUp(name).then(({addresses, error}) => {
+    const usable = addresses.filter((each) => !family || each.family === family);
+    if (usable.length === 0) done(error ?? failure("ENOTFOUND", `${name} has no IPv${family} address`));
+    else done(null, all ? usable : usable[0].address, usable[0].family);
+  });
+}
+
+/** @type {(url: string) => string | undefined} the host of a URL, unless it is an address */
+function nameIn(url) {
+  const hostname = URL.canParse(url) ? new URL(url).hostname : "";
+  return /^[\d.]*$|^\[/.test(hostname) ? undefined : hostname;
 }
 
 /**
  * Like `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
- * @type {(url: string, init: RequestInit & {headers: Headers}) => Promise<Response>}
+ * @type {(url: string, init: Attempt, address?: string) => Promise<Response>}
  */
-async function dispatch(url, init) {
+async function dispatch(url, init, address) {
   const {dispatcher, method, headers, body, signal} = /** @type {any} */ (init);
   if (!dispatcher?.request) return fetch(url, init);
-  const {origin, pathname, search} = new URL(url);
-  const request = {origin, path: pathname + search, method, headers: Object.fromEntries(headers), body, signal};
+  const target = new URL(url), all = {...Object.fromEntries(headers), ...(address && {host: target.host})};
+  if (address) target.hostname = address.includes(":") ? `[${address}]` : address;
+  const request = {origin: target.origin, path: target.pathname + target.search, method, headers: all, body, signal};
   const response = await dispatcher.request(request), status = response.statusCode, content = await response.body.text();
   return status >= 300 && status < 400 ? fetch(url, init) : new Response(content || null, {status});
 }
 
 /**
- * Sends one attempt. `fetch` always takes the first address of a host that accepts a connection, even a frozen one, so
- * even rounds take the addresses in turn. Without an `agent`, HTTPS stays with `fetch`, which knows the program's CAs.
- * @type {Send}
+ * Sends an attempt without `fetch`, which can neither be given an address nor report a handshake.
+ * @type {(url: string, init: Attempt, address?: string, agent?: https.Agent) => Promise<Response>}
  */
-export async function send(url, init, round, agent) {
+async function sendDirectly(url, init, address, agent) {
   const {dispatcher, method, headers, body, signal} = /** @type {any} */ (init), {protocol, host, hostname} = new URL(url);
-  const mayChoose = round % 2 === 0 && !dispatcher && (agent || protocol === "http:");
-  const all = mayChoose ? await lookup(hostname, {all: true}).catch(() => []) : [];
-  const addresses = all.filter(({family}) => family === all[0].family);
-  const chosen = addresses.length > 1 && {hostname: addresses[round / 2 % addresses.length].address};
-  if (!chosen && !agent) return dispatch(url, init);
-  const options = {...chosen, method, headers: {...Object.fromEntries(headers), host}, signal, agent: agent ?? false};
+  if (dispatcher) return dispatch(url, init, address ?? hosts.get(hostname)?.addresses[0].address);
+  const options = {...(address && {hostname: address}), method, headers: {...Object.fromEntries(headers), host}, signal, lookup};
   const response = await new Promise((resolve, reject) => {
-    (agent ? https : http).request(url, options, resolve).on("error", reject).end(body);
+    const request = (protocol === "https:" ? https : http).request(url, {...options, agent: agent ?? false}, resolve);
+    request.on("socket", (socket) => request.reusedSocket || socket.once("secureConnect", () => init.onHandshake?.()));
+    request.on("error", reject).end(body);
   });
   const status = response.statusCode, content = await text(response);
   // The program's `fetch` may add credentials, so only its refusal is final.
-  if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${options.hostname}`);
+  if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname}`);
   return new Response(content || null, {status});
+}
+
+/**
+ * Sends one attempt. Without an `agent`, it prefers `fetch` or the dispatcher, which know the program's CAs and proxies.
+ * But they need a look-up, and always take the first address that accepts a connection, even a frozen one. So even rounds
+ * take the addresses in turn, and a renewal that waits for a look-up is also sent to a known address.
+ * @type {Send}
+ */
+export async function send(url, init, round, agent) {
+  const name = nameIn(url), sendByName = () => (agent ? sendDirectly(url, init, undefined, agent) : dispatch(url, init));
+  if (!name || !hosts.get(name)?.addresses.length) return sendByName();
+  if (round % 2 === 0) {
+    const {addresses: all, isStale} = await lookUp(name), addresses = all.filter(({family}) => family === all[0].family);
+    const mayChoose = agent || (url.startsWith("http:") && !init.dispatcher) || isStale;
+    if (mayChoose && addresses.length > 1) return sendDirectly(url, init, addresses[round / 2 % addresses.length].address, agent);
+    return isStale ? sendDirectly(url, init, undefined, agent) : sendByName();
+  }
+  const first = sendByName();
+  if (agent || !url.endsWith("/renew")) return first;
+  const second = sleep(LOOKUP_MS, name, {signal: init.signal}).then(lookUp)
+    .then(({isStale}) => (isStale ? sendDirectly(url, init) : first)).then((response) => (response.ok ? response : first));
+  return Promise.any([first, second]).catch(() => first);
 }
 
 /**
@@ -100,6 +173,10 @@ export async function call(cluster, path, body, limit, stop) {
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
   setMaxListeners(1000, signal); // Each recent attempt has a timer.
   const init = {...cluster.init, method: body ? "POST" : "GET"};
+  // During a failover, it may be too late to learn the addresses of the other nodes.
+  for (const name of cluster.endpoints.map(nameIn)) {
+    if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
+  }
   const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
   let /** @type {any} */ reply, lastError, problem = "", attempts = 0, unsent = 0;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
@@ -107,8 +184,9 @@ export async function call(cluster, path, body, limit, stop) {
     const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
     const own = new AbortController(); // In Node.js 18, `fetch` warns if a hundred requests have shared a signal.
     open.add(own);
-    const round = Math.ceil(number / cluster.endpoints.length);
-    const request = {...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal};
+    let isReached = false;
+    const round = Math.ceil(number / cluster.endpoints.length), onHandshake = () => (isReached = true);
+    const request = {...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, onHandshake};
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
       const {status, ok} = response;
       // A holder does not give up its lease because of the limits or the settings of one node or proxy.
@@ -126,13 +204,16 @@ export async function call(cluster, path, body, limit, stop) {
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
       if (!signal.aborted) cluster.problem = problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
       return sleep(100);
-    }).finally(() => open.delete(own));
+    }).finally(() => open.delete(own) && own.abort());
     // Reads and renewals do not disturb each other. Any other attempt takes the session away from the previous one.
     const mayOverlap = !body || path === "leases/renew";
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
     const overlap = mayOverlap ? Math.max(RETRY_MS, elapsed() / 4, Number(cluster.unanswered) * CONNECT_MS) : Infinity;
-    const timeout = Math.max(0, Math.min(patience, overlap, limit - elapsed()));
-    await Promise.race([attempt, sleep(timeout, null, {signal}).catch(() => {})]);
+    const wait = (/** @type {number} */ ms) =>
+      Promise.race([attempt, sleep(Math.max(0, Math.min(ms, limit - elapsed())), null, {signal}).catch(() => {})]);
+    await wait(Math.min(patience, overlap));
+    // A node that has just completed a handshake is alive, and replies as soon as it has a leader.
+    if (isReached) await wait(REACHED * patience - age());
   }
   done.abort();
   for (const own of open) own.abort();
@@ -294,6 +375,7 @@ async function undo(cluster, body, grant) {
  */
 export async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnreleased, isUnused} = {}) {
   const {wait_ms = 0} = request, waited = stopwatch(), ended = new AbortController();
+  refusePasswords(cluster.endpoints.map(String));
   if (!(cluster.ttl_ms > 0)) throw new TypeError("cluster.ttl_ms must be a positive number, such as 10000");
   if ("ttl_ms" in request || "secret" in request) throw new TypeError("omit ttl_ms and secret; set cluster.ttl_ms");
   if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");

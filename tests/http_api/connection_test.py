@@ -66,6 +66,7 @@ class Connection(unittest.TestCase):
     def test_an_address_with_the_default_port_stands_for_the_usual_api_port(self) -> None:
         self.run_program("""
             const urls = [];
+            (await import("node:dns")).default.lookup = () => {};
             globalThis.fetch = async (url) => new Response("{}", {status: urls.push(new URL(url).origin) < 4 ? 503 : 400});
             process.env.LOCKD_ENDPOINTS = "a.test, b.test:7420,, [::1], http://c.test:7420/";
             await assert.rejects(create({accessToken: "x"}).leader("a"));
@@ -88,6 +89,13 @@ class Connection(unittest.TestCase):
               [{...billing, keyFile: fs.readFileSync("shop.key", "utf8")}, /^keyFile must be a path[^-]*$/],
               [{caFile, endpoints: [endpoints, "http://a.test"]}, /https/], [{tokenFile: "a", endpoints: "http://a.test"}, /https/],
             ]) assert.throws(() => create({endpoints, ...options}), {code: "invalid", message});""")
+
+    def test_an_access_token_is_not_quoted_and_not_sent_unencrypted_without_a_warning(self) -> None:
+        self.run_program("""
+            assert.throws(() => create({endpoints, accessToken: "secret\\nsecret"}), ({stack}) => !stack.includes("secret"));
+            create({endpoints, accessToken: "secret"});
+            create({endpoints: [endpoints, "http://127.0.0.1"], accessToken: "secret"});
+            assert.deepEqual(log, ["lockd: the access token is sent unencrypted to http://127.0.0.1; use https://"]);""")
 
     def test_the_message_of_an_outage_names_a_tls_error(self) -> None:
         self.run_program("""
@@ -120,9 +128,7 @@ class Connection(unittest.TestCase):
             import dns from "node:dns"; import net from "node:net";
             const {port} = new URL(endpoints), addresses = ["127.0.0.2", "127.0.0.1"].map((address) => ({address, family: 4}));
             await once(net.createServer((socket) => socket.unref()).listen(port, "127.0.0.2").unref(), "listening");
-            const {lookup} = dns;
-            dns.lookup = (host, ...words) => lookup(addresses[0].address, ...words);
-            dns.promises.lookup = async () => addresses;
+            dns.lookup = (host, options, done) => setImmediate(done, null, addresses);
             await create({endpoints: `https://localhost:${port}`, caFile, ...billing}).leader("billing/1");""")
 
 

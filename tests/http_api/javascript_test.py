@@ -12,20 +12,19 @@ from nodes import TIMEOUT, free_address
 EXAMPLE = Path(__file__).resolve().parents[2] / "client/examples/javascript/lockd.mjs"
 TWO_ADDRESSES = """
     import dns from "node:dns";
-    import {syncBuiltinESMExports} from "node:module";
     const {lookup} = dns, addresses = ["127.0.0.2", "127.0.0.1"].map((address) => ({address, family: 4}));
-    dns.lookup = (host, ...words) => lookup(host.replace("lockd.test", addresses[0].address), ...words);
-    dns.promises.lookup = async () => addresses;
-    syncBuiltinESMExports();"""
+    dns.lookup = (host, options, done) => host === "lockd.test" && options.all
+      ? setImmediate(done, null, addresses) : lookup(host.replace("lockd.test", addresses[0].address), options, done);"""
 
 
 class Example(SharedClusterTest):
     def start(self, program, ttl_ms=60_000, endpoints=()):
-        """Runs a program that can use `withLock`, `call`, `cluster`, `name`, `once` and `assert`."""
+        """Runs a program that can use `withLock`, `call`, `cluster`, `name`, `once`, `os`, `setClocks` and `assert`."""
         urls = [f"http://{address}" for address in endpoints or self.cluster.apis]
         copy = Path(shutil.copy(EXAMPLE, self.cluster.folder))
         head = (f'import {{call, withLock}} from "{copy.as_uri()}"; import assert from "node:assert/strict";'
-                'import {once} from "node:events";'
+                'import {once} from "node:events"; import os from "node:os";'
+                'const setClocks = (now) => { os.uptime = () => now() / 1000; Object.defineProperty(performance, "now", {value: now}); };'
                 f'const cluster = {{endpoints: {urls}, ttl_ms: {ttl_ms}}}, name = "{self.name}";')
         process = self.enterContext(subprocess.Popen(["node", "--input-type=module", "-e", head + program], text=True,
                                                      stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
@@ -121,7 +120,7 @@ class Example(SharedClusterTest):
             const {setTimeout} = timers, pauses = [];
             timers.setTimeout = (ms, ...words) => pauses.push(ms) && setTimeout(ms / 100, ...words);
             syncBuiltinESMExports();
-            for (const clock of [Date, performance]) Object.defineProperty(clock, "now", {value: () => 0});
+            setClocks(() => 0);
             for (let outage = 0; outage < 2; outage++) {
               globalThis.fetch = () => new Promise(() => {});
               pauses.length = 0;
@@ -155,7 +154,7 @@ class Example(SharedClusterTest):
             import {syncBuiltinESMExports} from "node:module";
             const {fetch} = globalThis, {setTimeout} = timers;
             let time = 0;
-            for (const clock of [Date, performance]) Object.defineProperty(clock, "now", {value: () => time});
+            setClocks(() => time);
             timers.setTimeout = (ms, ...words) => setTimeout(ms, ...words).then(() => void (time += ms));
             syncBuiltinESMExports();
             await withLock(cluster, {name}, (lock) => new Promise((resolve) => {
@@ -248,7 +247,7 @@ class Example(SharedClusterTest):
         self.finish(self.start("""
             const {fetch} = globalThis, paths = [];
             let time = 0;
-            for (const clock of [Date, performance]) Object.defineProperty(clock, "now", {value: () => time});
+            setClocks(() => time);
             globalThis.fetch = (url, init) => fetch(url, init).finally(() => paths.push(url.split("/v1/")[1]) === 1 && (time += 2500));
             await withLock(cluster, {name}, () => assert.deepEqual(paths, ["leases", "leases/renew"]));
         """, ttl_ms=10_000, endpoints=self.cluster.apis[:1]))
@@ -257,7 +256,7 @@ class Example(SharedClusterTest):
         """Otherwise the wait would count against the maximum hold, which starts only with the grant."""
         self.finish(self.start("""
             const {fetch} = globalThis, paths = [];
-            for (const clock of [Date, performance]) Object.defineProperty(clock, "now", {value: () => 0});
+            setClocks(() => 0);
             globalThis.fetch = (url, init) => (paths.push(url.split("/v1/")[1]), fetch(url, init));
             await withLock(cluster, {name, max_hold_ms: 9000}, () => assert.deepEqual(paths, ["leases", "leases/renew"]));
         """, ttl_ms=10_000, endpoints=self.cluster.apis[:1]))
@@ -279,9 +278,9 @@ class Example(SharedClusterTest):
         self.finish(self.start("""
             import timers from "node:timers/promises";
             import {syncBuiltinESMExports} from "node:module";
-            const {fetch} = globalThis, {setTimeout} = timers, {now} = Date;
+            const {fetch} = globalThis, {setTimeout} = timers, {uptime} = os;
             let skipped = 0;
-            Date.now = () => now() + skipped;
+            os.uptime = () => uptime() + skipped / 1000;
             await withLock(cluster, {name}, () => {
               timers.setTimeout = (ms, ...words) => setTimeout(ms / 10, ...words);
               syncBuiltinESMExports();
@@ -293,11 +292,11 @@ class Example(SharedClusterTest):
         """, ttl_ms=3_600_000))
 
     def test_the_deadline_counts_from_the_request_not_from_the_response(self):
-        """Each response is 20 s late, and then the machine sleeps. The program imitates both with the wall clock."""
+        """Each response is 20 s late, and then the machine sleeps. The program imitates both with the uptime."""
         self.finish(self.start("""
-            const {fetch} = globalThis, {now} = Date;
+            const {fetch} = globalThis, {uptime} = os;
             let skipped = 0;
-            Date.now = () => now() + skipped;
+            os.uptime = () => uptime() + skipped / 1000;
             globalThis.fetch = (...words) => fetch(...words).finally(() => skipped += 20_000);
             await assert.rejects(withLock(cluster, {name}, (lock) => {
               assert(lock.held());
@@ -308,11 +307,25 @@ class Example(SharedClusterTest):
             }), {code: "lost"});
         """))
 
+    def test_a_step_of_the_wall_clock_does_not_end_a_lock(self) -> None:
+        self.finish(self.start("""
+            const {now} = Date;
+            await withLock(cluster, {name}, (lock) => {
+              Date.now = () => now() + 3_600_000;
+              assert(lock.held());
+            });
+        """))
+
+    def test_a_password_in_an_endpoint_is_refused_and_not_quoted(self) -> None:
+        self.finish(self.start("""
+            await assert.rejects(withLock(cluster, {name}, assert.fail), {code: "invalid", message: /^[^@]*password[^@]*$/});
+        """, ttl_ms=2000, endpoints=[f"shop:secret@{self.cluster.apis[0]}"]))
+
     def test_the_lock_ends_within_the_ttl_although_both_clocks_are_slewed(self):
         """The clocks stand still until the grant. Then they show what is left of 60 s if NTP slows them by a tenth."""
         self.finish(self.start("""
             let time = 0;
-            for (const clock of [Date, performance]) Object.defineProperty(clock, "now", {value: () => time});
+            setClocks(() => time);
             await assert.rejects(withLock(cluster, {name}, (lock) => {
               time = 53_999;
               assert(lock.held());

@@ -268,6 +268,19 @@ class Package(SharedClusterTest):
             await assert.rejects(wrong.lock(name, {signal: end.signal}), {name: "AbortError"});
             assert.match(log.join(), /still waiting.*ECONNREFUSED/);""" % free_address(self))
 
+    def test_a_crowd_of_waiters_logs_one_warning_and_a_later_crowd_another(self) -> None:
+        self.run_program("""
+            const {setTimeout} = globalThis;
+            for (const count of [1, 2]) {
+              const first = await client.lock(name), timers = [];
+              globalThis.setTimeout = (run) => void timers.push(run);
+              const crowd = Array.from({length: 5}, () => client.withLock(name, () => {}));
+              globalThis.setTimeout = setTimeout;
+              for (const run of timers) run();
+              assert.equal(log.length, count);
+              await Promise.all([first.release(), ...crowd]);
+            }""")
+
     def test_the_options_apply_to_a_claim_without_a_kind_of_its_own(self):
         self.run_program("""
             assert.equal(await client.withLock([{name}], () => client.leader(name), {mode: "shared"}), null);

@@ -1,0 +1,111 @@
+"""What the renewals of the npm package need, and what they cost."""
+import os
+import subprocess
+import unittest
+from pathlib import Path
+
+from api import Cluster, SecureCluster
+from forwarder import Forwarder
+from nodes import TIMEOUT
+
+PROJECT = Path(__file__).resolve().parents[2] / "build/js/project"
+HEAD = """
+    import assert from "node:assert/strict"; import dns from "node:dns"; import {once} from "node:events"; import fs from "node:fs";
+    import {setTimeout as sleep} from "node:timers/promises"; import {Client} from "lockd-client"; import {Agent} from "undici";
+    const {LOCKD_AUTHORITY: caFile, LOCKD_CERTIFICATE: certFile, LOCKD_KEY: keyFile} = process.env, {lookup} = dns;
+    const [ca, cert, key] = [caFile, certFile, keyFile].map((file) => fs.readFileSync(file));
+    const awaitTest = () => (console.log("held"), once(process.stdin.resume(), "end"));
+    dns.lookup = (name, ...words) => lookup("localhost", {...words.at(-2), family: 4}, words.at(-1));"""
+
+
+class Renewals(unittest.TestCase):
+    def start(self, cluster: SecureCluster, program: str) -> "subprocess.Popen[str]":
+        """Runs a program until it calls `awaitTest`. Every name stands for this host."""
+        files = cluster.identity("shop")
+        process = self.enterContext(subprocess.Popen(
+            ["node", "--input-type=module", "-e", HEAD + program], cwd=PROJECT, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            env=os.environ | files | {"NODE_EXTRA_CA_CERTS": files["LOCKD_AUTHORITY"], "UV_USE_IO_URING": "0"}))
+        self.addCleanup(process.kill)
+        self.assertEqual(process.stdout and process.stdout.readline(), "held\n")
+        return process
+
+    def finish(self, process: "subprocess.Popen[str]") -> None:
+        process.communicate(timeout=TIMEOUT)
+        self.assertEqual(process.returncode, 0)
+
+    def fail_over(self, fault: str) -> None:
+        """After `fault`, a client of each kind must move to a name that it has never dialled."""
+        plain, secure = Cluster(self, 1), SecureCluster(self, 1)
+        links = [Forwarder(cluster.apis) for cluster in (plain, secure)]
+        http, https = ([f"{scheme}://{link.address}", f"{scheme}://{cluster.apis[0].replace('127.0.0.1', 'localhost')}"]
+                       for scheme, link, cluster in zip(("http", "https"), links, (plain, secure), strict=True))
+        os.mkfifo(secure.folder / "pipe")
+        with links[0], links[1]:
+            process = self.start(secure, f"""
+                const kinds = {{http: {{endpoints: {http}}}, https: {{}}, files: {{caFile, certFile, keyFile}},
+                               dispatcher: {{dispatcher: new Agent({{connect: {{ca, cert, key}}}})}}}};
+                const locks = await Promise.all(Object.entries(kinds).map(([name, options]) =>
+                  new Client({{endpoints: {https}, log: assert.fail, ...options}}).lock(name)));
+                const pipe = "{secure.folder}/pipe";
+                process.on("exit", () => fs.openSync(pipe, "r+"));
+                {fault}
+                await awaitTest();
+                await sleep(10_000);
+                await Promise.all(locks.map((lock) => lock.release()));
+                process.exit();""")
+        self.finish(process)
+
+    def test_a_failover_needs_none_of_the_threads_of_libuv(self) -> None:
+        self.fail_over('for (let thread = 0; thread < 4; thread++) fs.open(pipe, "r", assert.fail);')
+
+    def test_a_failover_needs_no_successful_look_up(self) -> None:
+        self.fail_over('dns.lookup = (name, options, done) => setImmediate(done, Object.assign(new Error(), {code: "ENOTFOUND"}));')
+
+    def test_the_fetch_of_the_program_is_still_used_while_look_ups_fail(self) -> None:
+        """Only that `fetch` knows the way to the node. It is so slow that the client also tries the known address."""
+        cluster = SecureCluster(self, 1)
+        self.finish(self.start(cluster, f"""
+            const wrong = (await import("node:http")).createServer((request, response) => response.writeHead(404).end());
+            await once(wrong.listen(0, "127.0.0.1").unref(), "listening");
+            const {{fetch}} = globalThis, endpoints = `http://lockd.test:${{wrong.address().port}}`;
+            globalThis.fetch = (url, init) => sleep(300).then(() => fetch(url.replace(endpoints, "https://{cluster.apis[0]}"), init));
+            await new Client({{endpoints, log: assert.fail}}).withLock("a", () => {{
+              dns.lookup = (name, options, done) => setImmediate(done, new Error());
+              return Promise.all([awaitTest(), sleep(10_000)]);
+            }});"""))
+
+    def test_a_name_that_moves_is_followed(self) -> None:
+        cluster = SecureCluster(self, 1)
+        self.finish(self.start(cluster, f"""
+            const client = new Client({{endpoints: "https://{cluster.apis[0].replace('127.0.0.1', 'localhost')}", caFile}});
+            let count = 0;
+            dns.lookup = (name, options, done) => lookup(++count < 3 ? "127.0.0.2" : "127.0.0.1", options, done);
+            await client.withLock("a", awaitTest, {{waitMs: 30_000}});"""))
+
+    def test_ten_seconds_without_a_leader_cost_few_handshakes(self) -> None:
+        cluster = SecureCluster(self, 3)
+        *others, survivor = cluster.roles()
+        link = self.enterContext(Forwarder([cluster.apis[survivor]]))
+        process = self.start(cluster, f"""
+            import timers from "node:timers/promises"; import tls from "node:tls";
+            // A pause ends only after the handshake, so that a slow machine does not look like a silent node.
+            const {{connect}} = tls, {{setTimeout}} = timers;
+            let handshake;
+            tls.connect = (...words) => {{
+              const socket = connect(...words);
+              handshake = once(socket, "secureConnect").catch(() => {{}});
+              return socket;
+            }};
+            timers.setTimeout = (...words) => setTimeout(...words).finally(() => handshake);
+            await new Client({{endpoints: "https://{link.address}", caFile, certFile, keyFile, log() {{}}}}).lock("a");
+            await awaitTest();
+            await sleep(10_000);
+            process.exit();""")
+        for node in others:
+            cluster.kill(node)
+        before = link.accepted
+        self.finish(process)
+        self.assertIn(link.accepted - before, range(1, 7))
+
+
+unittest.main()
