@@ -20,6 +20,7 @@ from .network import Network
 
 _WAIT_CHECK_INTERVAL = 2.0  # In this time, another task can release a hold that it got without `hand_on`.
 _LONG_WAIT = 10.0
+_WARNING_INTERVAL = 60.0
 _FIRST_SLEEP = 0.02
 _BATCH_WAIT = 0.001
 _SLEEP_MAX = 1.0  # Waits are short, because their timeouts do not count while the machine sleeps.
@@ -375,7 +376,7 @@ class Driver:
     def _warn_of_wait(self, warning: str, now: float) -> None:
         """Logs each warning once a minute, however many requests cause it."""
         if now >= self._repeat_warnings_at:
-            self._wait_warnings, self._repeat_warnings_at = set(), now + 60
+            self._wait_warnings, self._repeat_warnings_at = set(), now + _WARNING_INTERVAL
         if warning not in self._wait_warnings:
             self._wait_warnings.add(warning)
             self._machine.outputs.warnings.append(warning)

@@ -353,7 +353,7 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
                 pass
 
         async def expect_warning(request):
-            with (mock.patch.multiple("lockd.driver", _WAIT_CHECK_INTERVAL=0.01, _LONG_WAIT=0.01),
+            with (mock.patch.multiple("lockd.driver", _WAIT_CHECK_INTERVAL=0.01, _LONG_WAIT=0.01, _WARNING_INTERVAL=0),
                   self.assertLogs("lockd", "WARNING") as logs):
                 task = asyncio.ensure_future(request)
                 async with asyncio.timeout(TIMEOUT):

@@ -21,7 +21,7 @@ class PoolTest(unittest.TestCase):
         # Each starts a job, and returns a function that waits for its result. The second pool calls all jobs from one frame.
         self.starters = (lambda job, *arguments: executor.submit(job, *arguments).result,
                          lambda job, *arguments: pool.apply_async(job, arguments).get)
-        self.enterContext(mock.patch("lockd.driver._WAIT_CHECK_INTERVAL", 0.2))
+        self.enterContext(mock.patch.multiple("lockd.driver", _WAIT_CHECK_INTERVAL=0.2, _WARNING_INTERVAL=0))
         self.warnings = capture_log(self)
 
     def tokens(self) -> list[int]:
