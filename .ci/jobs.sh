@@ -139,7 +139,7 @@ job_fencing() {
 
 build_adapters() {
   stage_packages
-  build_programs conformance_cpp_blocking lockd_c_library disk_shim
+  build_programs conformance_cpp_blocking lockd_c_library clock_shim disk_shim
   tests/client/go/run build
   client/java/build.sh
 }
@@ -150,22 +150,27 @@ job_bank() {
   PYTHONPATH=$root/tests/conformance test_with_adapters tests/fencing/bank_test.py
 }
 
-# The random fault test for ten minutes, with another seed each day.
+# The random fault test for ten minutes, with other seeds each day. Each run forces one part of its set-up.
 job_faults() {
   build_adapters
-  random_faults --seed="$(date -u +%Y%m%d)" --episodes=32
+  local part seed status=0
+  seed=$(date -u +%Y%m%d)0
+  for part in --round-trip=100 --names --nodes=5 --clock-steps --connection-limit; do
+    random_faults --seed=$((++seed)) --episodes=5 --holders=1 --tls "$part" --logs="build/ci/$step-logs/$seed" || status=1
+  done
+  return "$status"
 }
 
 # Behind HAProxy, no holder loses its lock in 20 failures of each kind.
 job_balancer() {
   build_adapters
-  random_faults --each=20 --holders=16 --route=balancer --route=balancer-only
+  random_faults --tls --each=20 --holders=16 --route=balancer --route=balancer-only
 }
 
 # Prints the pause that each failure causes, for docs/reference/operations.md.
 job_pauses() {
   build_adapters
-  random_faults --each=5 --pauses --route=direct --route=balancer
+  test_with_adapters tests/conformance/random_faults.py --each=5 --pauses --route=direct --route=balancer
 }
 
 # Tests against the real programs of version 0.2.0. In the default job, a lower feature level stands in for them.

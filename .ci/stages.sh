@@ -63,9 +63,21 @@ stage_languages() { test_with_adapters tests/conformance/counter_test.py; }
 # Clients of all languages accept the same forms of certificates, keys and access tokens.
 stage_credentials() { test_with_adapters tests/conformance/credentials_test.py; }
 
-# Clients of all languages keep their locks under random faults. This seed has every kind of fault, and excuses few losses.
-random_faults() { test_with_adapters tests/conformance/random_faults.py --logs="build/ci/$step-logs" "$@"; }
-stage_faults() { random_faults --seed=42415 --episodes=10; }
+# Clients of all languages, lease files and HTTP leases keep their locks under random faults.
+random_faults() {
+  local leases=tests/conformance/adapters/leases.py
+  test_with_adapters tests/conformance/random_faults.py "lease-file=$leases file" "http=$leases http" \
+    --logs="build/ci/$step-logs" "$@"
+}
+
+# Together, these seeds have every part of the set-up and every kind of fault. With few clients and twice the default
+# TTL, a slow machine has seconds to spare. The jobs faults and balancer test the default timing.
+stage_faults() {
+  local short=(--plain --tls --ttl=20 --holders=1)
+  random_faults "${short[@]}" --seed=1889 --episodes=4 --round-trip=100 --nodes=5 --names --clock-steps \
+    --route=direct --route=balancer
+  random_faults "${short[@]}" --seed=37322 --episodes=3 --connection-limit --route=balancer-only --route=relay
+}
 
 # The code of docs/fencing.md, against PostgreSQL, PgBouncer, MariaDB, SQLite, Redis, a Redis cluster and files.
 stage_fencing() {

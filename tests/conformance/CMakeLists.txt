@@ -7,6 +7,10 @@ endif()
 lockd_program(conformance_cpp_blocking SOURCES adapters/cpp_blocking.cc DEPS lockd_client)
 target_compile_options(conformance_cpp_blocking PRIVATE -O0 -g0)
 
+add_library(clock_shim SHARED clock_shim.cc)
+set_target_properties(clock_shim PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
+target_link_libraries(clock_shim PRIVATE lockd_options lockd_warnings ${CMAKE_DL_LIBS})
+
 add_test(NAME conformance/clients WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
   COMMAND ./run.py --partial lockctl
     "cpp='$<TARGET_FILE:conformance_cpp_blocking>'"

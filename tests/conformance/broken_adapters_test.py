@@ -59,7 +59,7 @@ def run_suite(*arguments: str) -> subprocess.CompletedProcess[str]:
 class BrokenAdaptersTest(unittest.TestCase):
     def test_each_fault_is_caught_by_its_scenario(self) -> None:
         from broken import FAULTS
-        faults = set(FAULTS) - {"ReportsLossLate", "ShortensTtl"}  # random_faults_test.py has those.
+        faults = set(FAULTS) - {"ReportsLossLate", "ShortensTtl", "WatchesHost"}  # random_faults_test.py has those.
         self.assertCountEqual({fault for fault, _, _ in CASES}, faults)
         commands = {fault: [sys.executable, str(FOLDER / "adapters/broken.py"), fault] for fault in faults}
         suite = Suite(self, commands | {"python": [sys.executable, str(FOLDER / "adapters/python_blocking.py")]})

@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""Holders and waiters with default settings work on three nodes, while a seed draws and combines faults.
+"""Holders and waiters with default settings work on a cluster, whose set-up and faults a seed draws.
 
 The test fails if holds overlap, a token does not increase, a worker does not recover, or a lock is lost needlessly.
 It needs root, nft and HAProxy. docs/internals/conformance.md explains it.
@@ -16,12 +16,14 @@ import sys
 import time
 import unittest
 from collections import Counter, defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from statistics import median
 
 from run import parse_with_adapters, use_checkout
-from runner.episodes import ROUTES, SURVIVABLE, Episode, Setup, plain_episodes, random_episodes
+from runner.episodes import (DEFAULT_TTL, ROUTES, SURVIVABLE, Episode, Setup, plain_episodes, random_episodes, random_setup,
+                             with_faults_of)
 from runner.verdicts import Violation
 
 _ATTEMPTS = 3
@@ -40,9 +42,22 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--checks", choices=["shipped", "default", "none"], default="shipped",
                         help="HAProxy's health checks: as in haproxy-tcp.cfg, with its default timing, or none")
     parser.add_argument("--logs", type=Path, metavar="FOLDER", help="keep the logs of nodes, clients and HAProxy there")
-    parser.add_argument("--tls", action="store_true", help="mutual TLS and a policy")
-    parser.add_argument("--round-trip", type=int, default=0, metavar="MS", help="between a node and every other host")
+    parser.add_argument("--ttl", type=int, default=DEFAULT_TTL, choices=range(DEFAULT_TTL, 21), metavar="SECONDS",
+                        help="up to 20, to give a slow machine time; long failures grow with it (default: the clients' own)")
+    parts = parser.add_argument_group("set-up", "The seed draws each part that no flag forces.")
+    switch = argparse.BooleanOptionalAction
+    parts.add_argument("--plain", action="store_true", help="leave those parts out instead, as --each does")
+    parts.add_argument("--tls", action=switch, help="mutual TLS and a policy")
+    parts.add_argument("--round-trip", type=int, metavar="MS", help="between a node and every other host")
+    parts.add_argument("--nodes", type=int, choices=[3, 5])
+    parts.add_argument("--names", action=switch, help="host names, and a resolver that fails or stalls")
+    parts.add_argument("--clock-steps", action=switch, help="the clients' wall clock steps at each failure")
+    parts.add_argument("--connection-limit", action=switch, help="waiters fill --client-connections-max")
     arguments = parse_with_adapters(parser)
+    drawn = Setup() if arguments.plain or arguments.each else random_setup(arguments.seed)
+    arguments.setup = replace(drawn, **{part: value for part in vars(drawn) if (value := getattr(arguments, part)) is not None})
+    if not 0 <= arguments.setup.round_trip <= 1000:
+        parser.error("--round-trip must be between 0 and 1000")
     if min(arguments.episodes, arguments.holders, 1 if arguments.each is None else arguments.each) < 1:
         parser.error("--episodes, --each and --holders must be at least 1")
     if (arguments.failure or arguments.pauses) and not arguments.each:
@@ -53,10 +68,13 @@ def parse_arguments() -> argparse.Namespace:
     return arguments
 
 
-def plan(arguments: argparse.Namespace) -> Iterable[Episode]:
+def plan(arguments: argparse.Namespace) -> Iterator[Episode]:
     if arguments.each:
-        return itertools.islice(plain_episodes(arguments.seed, arguments.failures), arguments.each * len(arguments.failures))
-    return itertools.islice(random_episodes(arguments.seed), arguments.episodes)
+        episodes, count = plain_episodes(arguments.seed, arguments.failures), arguments.each * len(arguments.failures)
+    else:
+        episodes, count = random_episodes(arguments.seed), arguments.episodes
+    for episode in with_faults_of(arguments.setup, arguments.seed, itertools.islice(episodes, count)):
+        yield episode.for_ttl(arguments.ttl)
 
 
 def print_pauses(pauses: dict[str, dict[str, dict[str, list[float]]]]) -> None:
@@ -73,12 +91,14 @@ def main() -> int:
     use_checkout()
     from runner.hosts import DISK_SHIM, enter_own_network
     from runner.trial import Trial
-    if os.geteuid() != 0 or not DISK_SHIM.exists():
-        print(f"the test needs root and {DISK_SHIM}, which the target disk_shim builds", file=sys.stderr)
-        return 2
+    from runner.wall_clock import CLOCK_SHIM
+    for shim in [DISK_SHIM] + [CLOCK_SHIM] * arguments.setup.clock_steps:
+        if os.geteuid() != 0 or not shim.exists():
+            print(f"the test needs root and {shim}, which the target {shim.stem.removeprefix('lib')} builds", file=sys.stderr)
+            return 2
     enter_own_network()
     repeat = shlex.join([f"LOCKD_BIN={os.environ['LOCKD_BIN']}", *sys.argv, f"--seed={arguments.seed}"])
-    print(f"seed {arguments.seed}; to repeat its faults, run: {repeat}", flush=True)
+    print(f"seed {arguments.seed}; to repeat its faults, run: {repeat}\nset-up: {arguments.setup}", flush=True)
 
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     scope = unittest.TestCase()
@@ -87,13 +107,13 @@ def main() -> int:
     pauses: dict[str, dict[str, dict[str, list[float]]]] = defaultdict(lambda: defaultdict(lambda: defaultdict(list)))
     try:
         trial = Trial(scope, arguments.commands, list(dict.fromkeys(arguments.route or ROUTES)),
-                      Setup(arguments.tls, arguments.round_trip), arguments.checks)
+                      arguments.setup, arguments.holders, arguments.ttl, arguments.checks)
         if arguments.logs:
             scope.addCleanup(trial.save_logs, arguments.logs)
         if arguments.pauses:
             trial.start_probes()
         else:
-            trial.start_holders(arguments.holders)
+            trial.start_holders()
             trial.start_contenders()
         for number, episode in enumerate(plan(arguments), 1):
             for _ in range(_ATTEMPTS):

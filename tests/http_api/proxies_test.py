@@ -53,7 +53,7 @@ class HAProxy(Nginx):
 
 
 class HAProxyInTcpMode(ApiTest):
-    """tests/conformance/random_faults.py tests this configuration under faults, without TLS."""
+    """tests/conformance/random_faults.py tests this configuration under faults."""
 
     def start(self, has_sites):
         self.cluster = cluster = SecureCluster(self, 3)

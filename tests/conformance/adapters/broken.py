@@ -151,6 +151,25 @@ class ShortensTtl(Client):
         super().__init__(**options | {"ttl": 2})
 
 
+class WatchesHost(Client):
+    """Reports a loss, but keeps the lock, if a look-up fails, or if the wall clock steps."""
+
+    def lock(self, **arguments: Any) -> Any:
+        guard: Any = Guard(self.real.lock(**arguments))
+
+        def watch(callback: Callable[[], None]) -> None:
+            offset = time.time() - time.monotonic()
+            with contextlib.suppress(socket.gaierror):
+                while guard.held and abs(time.time() - time.monotonic() - offset) < 60:
+                    socket.gethostbyname(self.options["endpoints"].split(":")[0])
+                    time.sleep(0.5)
+            if guard.held:
+                callback()
+
+        guard.on_lost = lambda callback: threading.Thread(target=watch, args=(callback,), daemon=True).start()
+        return guard
+
+
 class LeaksCancelledWait(Client):
     """Waits in another thread, which continues after an interrupt."""
 

@@ -13,7 +13,7 @@ from .verdicts import TIMEOUT, Rule, Violation, poll
 
 OPTIONAL_FEATURES = frozenset({"election", "exit"})  # Even a library may lack these.
 FEATURES = OPTIONAL_FEATURES | {"at-least", "cancel", "cluster-id", "grace", "jeopardy", "log", "max-hold", "ownership",
-                                "pause", "recovery", "reload", "tls"}
+                                "pause", "recovery", "reload", "renewal", "tls"}
 
 # Receives the event and the fields after the id, on the adapter's reader thread.
 Listener = Callable[[str, list[str]], None]

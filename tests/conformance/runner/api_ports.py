@@ -28,7 +28,9 @@ def reserve(scope: unittest.TestCase, address: str) -> str | None:
 
 
 def address_of(address: str) -> str:
-    return _addresses[address]
+    """The host may be any name of 127.0.0.1, and stays the same."""
+    host, port = address.split(":")
+    return _addresses[f"127.0.0.1:{port}"].replace("127.0.0.1", host)
 
 
 def start_http_proxy(scope: unittest.TestCase, endpoints: Sequence[str],

@@ -30,7 +30,7 @@ def start(scope: unittest.TestCase) -> None:
     with open("/dev/net/tun", "r+b", buffering=0) as device:
         fcntl.ioctl(device, _TUNSETIFF, struct.pack("16sH22x", DEVICE.encode(), _IFF_TUN | _IFF_NO_PI))
         process = scope.enterContext(subprocess.Popen([sys.executable, "-I", __file__, str(device.fileno())],
-                                                      stdin=subprocess.PIPE, pass_fds=[device.fileno()], process_group=0))
+                                                      stdin=subprocess.PIPE, pass_fds=[device.fileno()], start_new_session=True))
     with contextlib.suppress(PermissionError):  # A real network does not become slower when its hosts are busy.
         os.setpriority(os.PRIO_PROCESS, process.pid, -15)
     for name, value in (("all/rp_filter", 0), (f"{DEVICE}/rp_filter", 0), (f"{DEVICE}/accept_local", 1),

@@ -1,4 +1,4 @@
-"""A cluster whose nodes fail like separate hosts. It needs root, nft, and a network namespace of its own."""
+"""A cluster whose nodes fail like separate hosts. It needs root, nft, and namespaces of its own."""
 import contextlib
 import itertools
 import os
@@ -15,12 +15,12 @@ import nodes
 from . import api_ports, delay_line
 from .clusters import Cluster
 from .episodes import Setup
+from .resolver import DOMAIN, Resolver
 
 sys.path.append(str(Path(__file__).parents[3] / "tests/bench/failover"))
 from slowness import require_own_network
 
 DISK_SHIM = nodes.BIN.parent / "lib/libdisk_shim.so"
-NODES = range(3)
 PRINCIPAL, PREFIX = "billing-1", "billing/"
 _POLICY = f"""
 rule = [{{who = ["admin"], may = ["read", "policy"], names = [""]}},
@@ -37,9 +37,10 @@ _tables = itertools.count()
 
 
 def enter_own_network() -> None:
-    """Starts this program again in a new network namespace, unless it has just done so."""
+    """Starts this program again in new network and mount namespaces, unless it has just done so."""
     if os.environ.pop("OWN_NETWORK", "") != str(os.getpid()):
-        os.execvpe("unshare", ["unshare", "--net", *sys.orig_argv], os.environ | {"OWN_NETWORK": str(os.getpid())})
+        os.execvpe("unshare", ["unshare", "--net", "--mount", "--propagation=private", *sys.orig_argv],
+                   os.environ | {"OWN_NETWORK": str(os.getpid())})
     require_own_network()
 
 
@@ -82,38 +83,48 @@ def _from(*addresses: str) -> str:
 
 
 class Hosts(Cluster):
-    """Three nodes with default timing. Each fault is a context manager, which repairs it at its end."""
+    """Nodes with default timing. Each fault is a context manager, which repairs it at its end."""
 
     timing = ()
 
     def __init__(self, scope: unittest.TestCase, *flags: str, setup: Setup = Setup(), has_slow_disks: bool = False) -> None:
         self.has_tls = setup.tls
+        self._has_names = setup.names
+        self._all = range(setup.nodes)
+        self._names = [f"{host}.{DOMAIN}" for host in (*(f"node{node + 1}" for node in self._all), "balancer")]
         self._round_trip = setup.round_trip / 1000
         self._has_slow_disks = has_slow_disks
         api_ports.enable()
         # Each node has a bit in the mark of its connections.
         scope.enterContext(_firewall("filter hook output priority -150", *(
-            f"meta skgid {_FIRST_NODE_GROUP + node} ct mark set ct mark or {1 << node}" for node in NODES)))
+            f"meta skgid {_FIRST_NODE_GROUP + node} ct mark set ct mark or {1 << node}" for node in self._all)))
         scope.enterContext(_firewall("filter hook prerouting priority -300", "meta mark 1 drop",
                                      f"iifname {delay_line.DEVICE} ip saddr set 127.0.0.1 ip daddr set 127.0.0.1 notrack"))
         delay_line.start(scope)
-        super().__init__(scope, len(NODES), *["--client-certificates=required"] * setup.tls, *flags)
+        super().__init__(scope, setup.nodes, *["--client-certificates=required"] * setup.tls, *flags)
         if setup.tls:
             (self.folder / "policy.toml").write_text(_POLICY)
             self.ask("policy", "set", "policy.toml")
-        scope.enterContext(_dropping(*(f"meta skgid {_OUTSIDE_GROUP} {_to(*self._ports(node))}" for node in NODES)))
+        scope.enterContext(_dropping(*(f"meta skgid {_OUTSIDE_GROUP} {_to(*self._ports(node))}" for node in self._all)))
 
     def prepare(self) -> None:
+        if self.has_tls:
+            subprocess.run([nodes.BIN / "lockd", "certificates", self.folder, f"--clients=admin,{PRINCIPAL}",
+                            f"--hosts={','.join(self._names)}"], check=True, capture_output=True)
+        if self._has_names:
+            self.resolver = Resolver(self.scope, self.folder)
+        self._add_distance()
+
+    def _add_distance(self) -> None:
         """Delays the packets at the nodes' ports, so proxies are beside their clients, and each path has one delay."""
-        super().prepare()
         for endpoint in self.endpoints:
             api_ports.reserve(self.scope, endpoint)
         local = [f"meta skgid {os.getgid()} {_to(*self.sites)}",  # The runner reads the state of the nodes.
-                 *(f"meta skgid {_FIRST_NODE_GROUP + node} {_to(*self._ports(node))}" for node in NODES)]
+                 *(f"meta skgid {_FIRST_NODE_GROUP + node} {_to(*self._ports(node))}" for node in self._all)]
         self.scope.enterContext(_firewall("filter hook output priority -150",
                                           *(f"{match} ct mark set ct mark or {_LOCAL}" for match in local)))
         if self._round_trip:
-            ports = [port for node in NODES for port in self._ports(node)]
+            ports = [port for node in self._all for port in self._ports(node)]
             self.scope.enterContext(_delaying(10, self._round_trip, _to(*ports), _from(*ports)))
 
     def start(self, node: int, *flags: str, programs: Path | None = None) -> None:
@@ -121,16 +132,25 @@ class Hosts(Cluster):
         if not wrapper.exists():
             shim = [f"LD_PRELOAD={DISK_SHIM}", f"LOCKD_DISK_SHIM_DIRECTORY={self.folder / str(node)}",
                     f"LOCKD_DISK_SHIM_CONTROL={self.folder / f'disk{node}'}"] if self._has_slow_disks else []
-            command = _in_group(_FIRST_NODE_GROUP + node, ["env", *shim, str((programs or nodes.BIN) / "lockd")])
+            # Linux can share the processors equally among sessions, and each adapter has one.
+            command = _in_group(_FIRST_NODE_GROUP + node, ["setsid", "env", *shim, str((programs or nodes.BIN) / "lockd")])
             wrapper.parent.mkdir()
             wrapper.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
             wrapper.chmod(0o755)
+        if self._has_names:
+            flags += (f"--client-advertise={self.named(self.endpoints[node], node)}", f"--http-hosts={self._names[-1]}",
+                      f"--peer-advertise={self.named(self.peers[node], node)}",
+                      "--peers=" + ",".join(f"{each + 1}={self.named(self.peers[each], each)}" for each in self._all))
         super().start(node, *flags, programs=wrapper.parent)
+
+    def named(self, address: str, node: int | None = None) -> str:
+        """If the set-up has host names, returns the address with the name of this node, or else of the balancer."""
+        return address.replace("127.0.0.1", self._names[-1 if node is None else node]) if self._has_names else address
 
     def majority_leader(self) -> int | None:
         """Returns the node that a majority follows, if any."""
-        leaders = [self._leader_of(node) for node in NODES]
-        return next((node for node in NODES if leaders[node] == node and leaders.count(node) > 1), None)
+        leaders = [self._leader_of(node) for node in self._all]
+        return next((node for node in self._all if leaders[node] == node and leaders.count(node) > len(leaders) / 2), None)
 
     @contextlib.contextmanager
     def crashed(self, *victims: int) -> Iterator[None]:

@@ -1,5 +1,6 @@
 """One run of the random fault test: a cluster, the routes to it, its workers, and the verdict on each episode."""
 import contextlib
+import itertools
 import os
 import signal
 import threading
@@ -16,14 +17,18 @@ from . import api_ports
 from .adapter import Adapter
 from .clients import Client, Oracle
 from .clusters import start_proxy
-from .episodes import LONG, ROLES, Episode, Fault, Setup, excused_routes
-from .hosts import NODES, PREFIX, PRINCIPAL, Hosts, outside
+from .episodes import DEFAULT_TTL, LONG, Episode, Fault, Setup, excused_routes, nodes_of
+from .hosts import PREFIX, PRINCIPAL, Hosts, outside
 from .locks import Lock
 from .verdicts import TIMEOUT, Rule, Violation, poll, sleep_until
+from .wall_clock import WallClock
 from .workers import History, Loss, Worker
 
-_TTL = 10.0  # the default of all clients
 _STALL_TOLERATED = 1.0  # seconds in one TTL
+_HOLDER_MODES = (("exclusive", 0), ("shared", 0), ("permits", 2))
+_CONTENDER_MODES = (("exclusive", 0), ("shared", 0), ("shared", 0), ("permits", 1), ("permits", 2))
+_LEASE_HOLDERS_MAX = 2  # on each route, because each renewal of a lease file costs a process and its handshakes
+_SURPLUS = 8  # waiters beyond the connection limit
 
 
 class StallMonitor:
@@ -55,11 +60,11 @@ def _overlap(stalls: Sequence[tuple[float, float]], first: float, last: float) -
     return sum(max(0.0, min(end, last) - max(start, first)) for start, end in stalls)
 
 
-def judge(loss: Loss, excused: set[str], stalls: Sequence[tuple[float, float]]) -> str:
+def judge(loss: Loss, excused: set[str], stalls: Sequence[tuple[float, float]], ttl: int = DEFAULT_TTL) -> str:
     """Returns "excused" on these routes, "doubtful" if the machine has stalled shortly before, and else "needless"."""
     if loss.route in excused:
         return "excused"
-    return "doubtful" if _overlap(stalls, loss.time - _TTL, loss.time) > _STALL_TOLERATED else "needless"
+    return "doubtful" if _overlap(stalls, loss.time - ttl, loss.time) > _STALL_TOLERATED else "needless"
 
 
 @dataclass
@@ -81,11 +86,17 @@ class Outcome:
 
 
 class Trial:
-    """`scope.doCleanups()` stops it. All clients have their default settings."""
+    """`scope.doCleanups()` stops it. With the default `ttl`, clients keep all their default settings."""
 
     def __init__(self, scope: unittest.TestCase, commands: Mapping[str, Sequence[str]], routes: Sequence[str],
-                 setup: Setup, checks: str = "shipped") -> None:
-        self.cluster = cluster = Hosts(scope, setup=setup, has_slow_disks=True)
+                 setup: Setup, holders: int, ttl: int, checks: str) -> None:
+        self._setup = setup
+        self._holder_count = holders
+        self._ttl = ttl
+        self._connections_max = len(commands) * len(routes) * (holders + 2) + 8  # a little more than the workers need
+        limit = [f"--client-connections-max={self._connections_max}"] * setup.connection_limit
+        self.cluster = cluster = Hosts(scope, *limit, setup=setup, has_slow_disks=True)
+        self._clock = WallClock(scope, cluster.folder)
         self.history = History()
         self._holders: list[Worker] = []
         self.cyclers: list[Worker] = []
@@ -95,10 +106,12 @@ class Trial:
         address = nodes.free_address(scope)
         self._balancer = TcpBalancer(scope, address, api_ports.reserve(scope, address) or "", cluster.endpoints,
                                      [api_ports.address_of(each) for each in cluster.endpoints], cluster.sites, checks)
-        self._endpoints = {"direct": cluster.endpoints, "relay": [proxy.address for proxy in self._proxies]}
+        self._endpoints = {"direct": [cluster.named(each, node) for node, each in enumerate(cluster.endpoints)],
+                           "relay": [cluster.named(proxy.address, node) for node, proxy in enumerate(self._proxies)]}
         self._adapters: dict[tuple[str, bool], Adapter] = {}
         self._users: list[tuple[Adapter, str]] = []  # each interface on each route
         for name, command in commands.items():
+            command = ["env", f"TMPDIR={cluster.folder}", *(self._clock.shown_to(command) if setup.clock_steps else command)]
             for route in routes:
                 key = name, route in ("balancer-only", "relay")
                 if key not in self._adapters:
@@ -106,25 +119,28 @@ class Trial:
                     scope.addCleanup(self._adapters[key].stop)
                 self._users.append((self._adapters[key], route))
 
-    def start_holders(self, count: int) -> None:
-        """Each interface gets this many holders on each route. The first one has a waiter on another route."""
+    def start_holders(self) -> None:
+        """Each interface gets its holders on each route. The first one has a waiter on another route."""
         contested = []
-        for number in range(count):
-            for adapter, route in self._users:
-                lock, oracle = Lock((f"{PREFIX}held/{adapter.name}/{route}/{number}",)), Oracle()
+        for number in range(self._holder_count):
+            for index, (adapter, route) in enumerate(self._users):
+                if number >= _LEASE_HOLDERS_MAX and "renewal" in adapter.unsupported:
+                    continue
+                mode = _HOLDER_MODES[(index + number) % len(_HOLDER_MODES)]
+                lock, oracle = Lock((f"{PREFIX}held/{adapter.name}/{route}/{number}",), *mode), Oracle()
                 self._holders.append(self._start(adapter, route, oracle, lock, None))
-                contested.append((oracle, lock))
-                time.sleep(_TTL / 3 / count / len(self._users))  # Spreads the renewals over their interval.
+                contested.append((oracle, lock.blocker() if lock.fits([lock]) else lock))
+                time.sleep(self._ttl / 3 / self._holder_count / len(self._users))  # Spreads the renewals over their interval.
         self._await_recovery()
         step = len({route for _, route in self._users}) + 1  # to the next interface and the next route
         for (adapter, route), (oracle, lock) in zip(self._users[step:] + self._users[:step], contested):
             self._start(adapter, route, oracle, lock, 0.1)
 
     def start_contenders(self) -> None:
-        """On each route, all interfaces take turns at one lock."""
+        """On each route, all interfaces take turns at one lock, in different modes."""
         oracles = {route: Oracle() for _, route in self._users}
-        self.cyclers += [self._start(adapter, route, oracles[route], Lock((f"{PREFIX}turns/{route}",)), 0.2)
-                         for adapter, route in self._users]
+        self.cyclers += [self._start(adapter, route, oracles[route], Lock((f"{PREFIX}turns/{route}",), *mode), 0.2)
+                         for (adapter, route), mode in zip(self._users, itertools.cycle(_CONTENDER_MODES))]
         self._await_recovery()
 
     def start_probes(self) -> None:
@@ -143,38 +159,44 @@ class Trial:
             time.sleep(episode.delay)
             faults += zip([episode.failure], self._choose_victims(episode.failure))
             struck_at = time.monotonic()
+            self._clock.step(episode.clock_step)
             with self._inject(*faults[-1]):
                 time.sleep(episode.failure.seconds)
-            sleep_until(struck_at + LONG)
+            sleep_until(struck_at + LONG + self._ttl - DEFAULT_TTL)
         self._await_recovery()
-        if routes := excused_routes(faults):
-            time.sleep(_TTL / 2)  # A holder that has missed renewals has either caught up by then, or lost its lock.
+        if routes := excused_routes(faults, self._setup.nodes):
+            time.sleep(self._ttl / 2)  # A holder that has missed renewals has either caught up by then, or lost its lock.
             self._await_recovery()
 
         stalls, losses = self._monitor.stalls, self.history.losses[self._judged:]
         self._judged += len(losses)
         return Outcome(struck_at, _overlap(stalls, started, time.monotonic()),
-                       *([loss for loss in losses if judge(loss, routes, stalls) == verdict]
+                       *([loss for loss in losses if judge(loss, routes, stalls, self._ttl) == verdict]
                          for verdict in ("needless", "excused", "doubtful")))
 
     def save_logs(self, folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)
-        for node in NODES:
+        for node in self.cluster.nodes:
             (folder / f"node{node + 1}.log").write_text(self.cluster.log(node))
         (folder / "haproxy.log").write_text(self._balancer.log())
         for (name, is_outside), adapter in self._adapters.items():
             (folder / f"{name}{'-outside' * is_outside}.log").write_text("".join(line + "\n" for line in adapter.log))
 
     def _start(self, adapter: Adapter, route: str, oracle: Oracle, lock: Lock, seconds: float | None) -> Worker:
-        endpoints = self._endpoints.get(route, [self._balancer.address])
-        client = Client(adapter, oracle, endpoints, 0, 0, self.cluster.identity(PRINCIPAL), 0)
-        return Worker(self.history, client, route, lock, seconds)
+        endpoints = self._endpoints.get(route, [self.cluster.named(self._balancer.address)])
+        ttl = 0 if self._ttl == DEFAULT_TTL else self._ttl
+        if self._setup.names and "renewal" in adapter.unsupported:
+            ttl = self._ttl + 20  # Its caller remembers no addresses, so a lease must outlast the fault of the resolver.
+        client = Client(adapter, oracle, endpoints, ttl, 3 * ttl, self.cluster.identity(PRINCIPAL), 0)
+        # Without --wait, a new lockctl gives up if it cannot reach the cluster for 5 s, which these set-ups cause.
+        wait = 86400 if self._setup.names or self._setup.connection_limit else None
+        return Worker(self.history, client, route, lock, seconds, wait)
 
     def _choose_victims(self, *faults: Fault) -> list[list[int]]:
         found = poll(lambda: [leader] if (leader := self.cluster.majority_leader()) is not None else None)
         if not found:
             raise Violation(Rule.LATE, f"the cluster has had no leader for {TIMEOUT} s")
-        return [[(found[0] + offset) % len(NODES) for offset in ROLES[fault.role]] for fault in faults]
+        return [nodes_of(fault.role, found[0], self._setup.nodes) for fault in faults]
 
     @contextlib.contextmanager
     def _inject(self, fault: Fault, victims: list[int]) -> Iterator[None]:
@@ -204,9 +226,30 @@ class Trial:
                 case "stalled balancer":
                     self._balancer.process.send_signal(signal.SIGSTOP)
                     repairs.callback(self._balancer.process.send_signal, signal.SIGCONT)
+                case "failing resolver":
+                    repairs.enter_context(cluster.resolver.failing())
+                case "stalled resolver":
+                    repairs.enter_context(cluster.resolver.stalled(fault.seconds))
+                case "full connection limit":
+                    crowd = Adapter("crowd", [str(Path(__file__).parents[1] / "adapters/python_blocking.py")])
+                    repairs.callback(crowd.stop)
+                    self._fill_connections(crowd)
                 case _:
                     raise ValueError(f"unknown fault: {fault}")
             yield
+
+    def _fill_connections(self, crowd: Adapter) -> None:
+        """Starts more waiters for one lock than the leader has room for. Their results are not judged."""
+        def room() -> int:
+            return self._connections_max - int(max(self.cluster.metric(node, "client_connections") for node in self.cluster.nodes))
+
+        endpoints, lock = self.cluster.addresses(self.cluster.leader()), Lock((f"{PREFIX}crowd/{crowd.pid}",))
+        for _ in range(max(room(), 0) + _SURPLUS):
+            Client(crowd, Oracle(), endpoints, 0, 0, self.cluster.identity(PRINCIPAL), 0).request(lock)
+            time.sleep(0.02)
+        # The metric omits connections that are being opened or closed, so a full node can appear to have room.
+        if not poll(lambda: room() <= 1 or any("unavailable" in line for line in crowd.log)):
+            raise RuntimeError(f"the waiters have not filled the connection limit{crowd.log_tail()}")
 
     def _await_recovery(self) -> None:
         """Waits until all nodes follow one leader, every holder has its lock, and every cycler has had a turn."""
@@ -219,5 +262,6 @@ class Trial:
                     + [worker for worker, before in zip(self.cyclers, turns) if worker.turns == before])
 
         self.cluster.leader()
-        if not poll(lambda: not stuck()) and (workers := stuck()):
-            raise Violation(Rule.LATE, f"{TIMEOUT} s after the repair, no lock for {', '.join(map(str, workers))}")
+        timeout = TIMEOUT * self._ttl / DEFAULT_TTL
+        if not poll(lambda: not stuck(), timeout) and (workers := stuck()):
+            raise Violation(Rule.LATE, f"{timeout} s after the repair, no lock for {', '.join(map(str, workers))}")

@@ -4,15 +4,16 @@ import time
 from dataclasses import dataclass, field
 
 from .clients import Client, Request
+from .episodes import DEFAULT_TTL
 from .locks import Lock
 from .verdicts import Rule, Violation
 
-_STOP_TIME = 8.0  # seconds; with the default TTL, the lock has either passed on by then, or been renewed
+_STOP_TIME = 0.8  # TTLs; the lock has either passed on by then, or been renewed
 
 
 @dataclass(frozen=True)
 class Loss:
-    """A hold that ended before its release, or a wait without a limit that failed."""
+    """A hold that ended before its release, or a wait that failed."""
 
     time: float
     interface: str
@@ -45,7 +46,8 @@ class Worker:
     It holds the lock for `seconds`, or until it is lost if that is None, and then rests for as long.
     """
 
-    def __init__(self, history: History, client: Client, route: str, lock: Lock, seconds: float | None) -> None:
+    def __init__(self, history: History, client: Client, route: str, lock: Lock, seconds: float | None,
+                 wait: float | None) -> None:
         self.interface = client.adapter.name
         self.route = route
         self.hold: Request | None = None
@@ -55,6 +57,7 @@ class Worker:
         self._client = client
         self._lock = lock
         self._seconds = seconds
+        self._wait = wait
         threading.Thread(target=self._run, daemon=True).start()
 
     def __str__(self) -> str:
@@ -73,7 +76,7 @@ class Worker:
 
     def _take_turn(self) -> None:
         earlier_token = self._history.highest_token
-        request = self._client.request(self._lock)
+        request = self._client.request(self._lock, self._wait)
         if request.await_result(timeout=None) != "granted":
             self._record_loss(f"{request} failed: {request.result} {request.message}")
             time.sleep(1)
@@ -87,7 +90,7 @@ class Worker:
         if is_stopped:
             self._record_loss(f"{request} was {'lost' if request.is_lost_within(0) else 'told to stop'}")
         # A job that ignores the signal to stop keeps running, and must still end before the next grant.
-        if is_lost := is_stopped and request.is_lost_within(_STOP_TIME):
+        if is_lost := is_stopped and request.is_lost_within(_STOP_TIME * (self._client.ttl or DEFAULT_TTL)):
             request.expect_lost()
         started = time.monotonic()
         try:

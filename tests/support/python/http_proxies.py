@@ -58,6 +58,9 @@ class TcpBalancer:
                  apis: Sequence[str], sites: Sequence[str], checks: str = "shipped") -> None:
         self.address = address
         text = (_EXAMPLES / "haproxy-tcp.cfg").read_text()
+        text = re.sub(r"(.* node1 .*\n)(.* node\d .*\n)+", lambda match: "".join(
+            match[1].replace("node1", f"node{number}").replace("10.0.0.1", f"10.0.0.{number}")
+            for number in range(1, len(endpoints) + 1)), text)
         if checks != "shipped":
             text = re.sub(r"(?m)^ *(default-server|use_backend) .*\n", "", text)
         if checks == "none":
