@@ -67,7 +67,7 @@ var import_node_os = __toESM(require("node:os"), 1);
 var import_consumers = require("node:stream/consumers");
 var import_promises = require("node:timers/promises");
 var USABLE = 0.9;
-var REACHED = 0.7;
+var REACHED = 0.6;
 var CONFIRM_MS = 1e4;
 var RETRY_MS = 500;
 var CONNECT_MS = 100;
@@ -136,7 +136,7 @@ async function sendDirectly(url, init, address, agent) {
   const options = { ...address && { hostname: address }, method, headers: { ...Object.fromEntries(headers), host }, signal, lookup };
   const response = await new Promise((resolve2, reject) => {
     const request = (protocol === "https:" ? import_node_https.default : import_node_http.default).request(url, { ...options, agent: agent ?? false }, resolve2);
-    request.on("socket", (socket) => request.reusedSocket || socket.once("secureConnect", () => init.onHandshake?.()));
+    if (agent) request.on("socket", (socket) => request.reusedSocket || init.onDial?.(socket));
     request.on("error", reject).end(body);
   });
   const status = response.statusCode, content = await (0, import_consumers.text)(response);
@@ -167,7 +167,7 @@ function uncached(given, round) {
 }
 var sent = /* @__PURE__ */ new WeakSet();
 async function call(cluster, path, body, limit, stop) {
-  const elapsed = stopwatch(), done = new AbortController(), open = /* @__PURE__ */ new Set();
+  const elapsed = stopwatch(), done = new AbortController(), open = /* @__PURE__ */ new Set(), dialling = /* @__PURE__ */ new Set();
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
   (0, import_node_events.setMaxListeners)(1e3, signal);
   const init = { ...cluster.init, method: body ? "POST" : "GET" };
@@ -175,15 +175,23 @@ async function call(cluster, path, body, limit, stop) {
     if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
   }
   const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
+  const isRenewal = path === "leases/renew", mayOverlap = !body || isRenewal;
+  const wait = (attempt, ms) => Promise.race([attempt, (0, import_promises.setTimeout)(Math.max(0, Math.min(ms, limit - elapsed())), null, { signal }).catch(() => {
+  })]);
+  let reached;
   let reply, lastError, problem = "", attempts = 0, unsent = 0;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch();
     const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
     const own = new AbortController();
     open.add(own);
-    let isReached = false;
-    const round = Math.ceil(number / cluster.endpoints.length), onHandshake = () => isReached = true;
-    const request = { ...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, onHandshake };
+    const onDial = (socket) => mayOverlap && dialling.add(own) && socket.once("secureConnect", () => {
+      dialling.delete(own);
+      if (!reached) for (const other of dialling) other.abort();
+      reached = { attempt, age: stopwatch() };
+    });
+    const round = Math.ceil(number / cluster.endpoints.length);
+    const request = { ...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, onDial };
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
       const { status, ok } = response;
       const isTemporary = status >= 500 || status === 408 || body?.lease && [404, 421, 429].includes(status);
@@ -194,20 +202,20 @@ async function call(cluster, path, body, limit, stop) {
       cluster.last = node;
       cluster.problem = void 0;
       cluster.unanswered = 0;
+      if (isRenewal) cluster.renewal_ms = age();
       done.abort();
     }).catch((error) => {
+      if (own.signal.aborted) return;
       lastError = error;
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
       if (!signal.aborted) cluster.problem = problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
       return (0, import_promises.setTimeout)(100);
     }).finally(() => open.delete(own) && own.abort());
-    const mayOverlap = !body || path === "leases/renew";
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
-    const overlap = mayOverlap ? Math.max(RETRY_MS, elapsed() / 4, Number(cluster.unanswered) * CONNECT_MS) : Infinity;
-    const wait = (ms) => Promise.race([attempt, (0, import_promises.setTimeout)(Math.max(0, Math.min(ms, limit - elapsed())), null, { signal }).catch(() => {
-    })]);
-    await wait(Math.min(patience, overlap));
-    if (isReached) await wait(REACHED * patience - age());
+    const usual = number === 1 ? 2 * Math.min(cluster.renewal_ms ?? 0, RETRY_MS) : elapsed() / 4;
+    const overlap = mayOverlap ? Math.max(RETRY_MS, usual, Number(cluster.unanswered) * CONNECT_MS) : Infinity;
+    await wait(attempt, Math.min(patience, overlap));
+    if (reached) await wait(reached.attempt, REACHED * patience - reached.age());
   }
   done.abort();
   for (const own of open) own.abort();

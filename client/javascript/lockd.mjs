@@ -9,10 +9,11 @@ import os from "node:os";
 import {text} from "node:stream/consumers";
 import {setImmediate, setTimeout as sleep} from "node:timers/promises";
 
-/** @typedef {RequestInit & {headers: Headers, signal: AbortSignal, dispatcher?: unknown, onHandshake?: () => void}} Attempt */
+/** @typedef {(socket: import("node:net").Socket) => unknown} OnDial */
+/** @typedef {RequestInit & {headers: Headers, signal: AbortSignal, dispatcher?: unknown, onDial?: OnDial}} Attempt */
 /** @typedef {{addresses: dns.LookupAddress[], age: () => number, error?: unknown, pending?: Promise<unknown>}} Host */
 /** @typedef {(url: string, init: Attempt, round: number, agent?: https.Agent) => Promise<Response>} Send */
-/** @typedef {{last?: number, problem?: string, unanswered?: number, queues?: Map<string, Set<AbortController>>}} State of the calls */
+/** @typedef {{last?: number, problem?: string, unanswered?: number, renewal_ms?: number, queues?: Map<string, Set<AbortController>>}} State */
 /** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit, send?: Send} & State} Cluster */
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
 /** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
@@ -21,7 +22,7 @@ import {setImmediate, setTimeout as sleep} from "node:timers/promises";
 /** @typedef {{onJeopardy?: () => void, onLost?: Report, onUnreleased?: Report, isUnused?: () => boolean}} Listeners */
 
 const USABLE = 0.9; // The part of the TTL that a holder may use, because NTP can slow both clocks by up to a tenth.
-const REACHED = 0.7; // The part of the timeout that a live node gets. If it is cut off from the others, four more attempts fit.
+const REACHED = 0.6; // The part of an attempt's timeout that follows a handshake. The node may be cut off from the others.
 const CONFIRM_MS = 10_000; // how long a caller that vanishes during its wait can block the lock
 const RETRY_MS = 500; // Behind a load balancer, several attempts in a row can reach one frozen node.
 const CONNECT_MS = 100; // Each overlapping attempt opens a connection. A TLS handshake can take this long on a busy machine.
@@ -116,7 +117,7 @@ async function sendDirectly(url, init, address, agent) {
   const options = {...(address && {hostname: address}), method, headers: {...Object.fromEntries(headers), host}, signal, lookup};
   const response = await new Promise((resolve, reject) => {
     const request = (protocol === "https:" ? https : http).request(url, {...options, agent: agent ?? false}, resolve);
-    request.on("socket", (socket) => request.reusedSocket || socket.once("secureConnect", () => init.onHandshake?.()));
+    if (agent) request.on("socket", (socket) => request.reusedSocket || init.onDial?.(socket));
     request.on("error", reject).end(body);
   });
   const status = response.statusCode, content = await text(response);
@@ -169,7 +170,7 @@ const sent = new WeakSet();
  * @type {(cluster: Cluster, path: string, body: any, limit: number, stop?: AbortSignal) => Promise<any>}
  */
 export async function call(cluster, path, body, limit, stop) {
-  const elapsed = stopwatch(), done = new AbortController(), open = new Set();
+  const elapsed = stopwatch(), done = new AbortController(), open = new Set(), dialling = new Set();
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
   setMaxListeners(1000, signal); // Each recent attempt has a timer.
   const init = {...cluster.init, method: body ? "POST" : "GET"};
@@ -178,15 +179,26 @@ export async function call(cluster, path, body, limit, stop) {
     if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
   }
   const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
+  // Reads and renewals do not disturb each other. Any other attempt takes the session away from the previous one.
+  const isRenewal = path === "leases/renew", mayOverlap = !body || isRenewal;
+  const wait = (/** @type {Promise<unknown>} */ attempt, /** @type {number} */ ms) =>
+    Promise.race([attempt, sleep(Math.max(0, Math.min(ms, limit - elapsed())), null, {signal}).catch(() => {})]);
+  let /** @type {{attempt: Promise<unknown>, age: () => number} | undefined} the last handshake */ reached;
   let /** @type {any} */ reply, lastError, problem = "", attempts = 0, unsent = 0;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch(); // A lease counts from the moment at which its request was sent.
     const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
     const own = new AbortController(); // In Node.js 18, `fetch` warns if a hundred requests have shared a signal.
     open.add(own);
-    let isReached = false;
-    const round = Math.ceil(number / cluster.endpoints.length), onHandshake = () => (isReached = true);
-    const request = {...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, onHandshake};
+    /** @type {OnDial} */
+    const onDial = (socket) => mayOverlap && dialling.add(own) && socket.once("secureConnect", () => {
+      dialling.delete(own);
+      // After a silence, all dials would succeed together. Later ones continue, because their nodes may just be far away.
+      if (!reached) for (const other of dialling) other.abort();
+      reached = {attempt, age: stopwatch()};
+    });
+    const round = Math.ceil(number / cluster.endpoints.length);
+    const request = {...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, onDial};
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
       const {status, ok} = response;
       // A holder does not give up its lease because of the limits or the settings of one node or proxy.
@@ -198,22 +210,21 @@ export async function call(cluster, path, body, limit, stop) {
       cluster.last = node;
       cluster.problem = undefined;
       cluster.unanswered = 0;
+      if (isRenewal) cluster.renewal_ms = age();
       done.abort();
     }).catch((error) => {
+      if (own.signal.aborted) return;
       lastError = error;
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
       if (!signal.aborted) cluster.problem = problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
       return sleep(100);
     }).finally(() => open.delete(own) && own.abort());
-    // Reads and renewals do not disturb each other. Any other attempt takes the session away from the previous one.
-    const mayOverlap = !body || path === "leases/renew";
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
-    const overlap = mayOverlap ? Math.max(RETRY_MS, elapsed() / 4, Number(cluster.unanswered) * CONNECT_MS) : Infinity;
-    const wait = (/** @type {number} */ ms) =>
-      Promise.race([attempt, sleep(Math.max(0, Math.min(ms, limit - elapsed())), null, {signal}).catch(() => {})]);
-    await wait(Math.min(patience, overlap));
+    const usual = number === 1 ? 2 * Math.min(cluster.renewal_ms ?? 0, RETRY_MS) : elapsed() / 4;
+    const overlap = mayOverlap ? Math.max(RETRY_MS, usual, Number(cluster.unanswered) * CONNECT_MS) : Infinity;
+    await wait(attempt, Math.min(patience, overlap));
     // A node that has just completed a handshake is alive, and replies as soon as it has a leader.
-    if (isReached) await wait(REACHED * patience - age());
+    if (reached) await wait(reached.attempt, REACHED * patience - reached.age());
   }
   done.abort();
   for (const own of open) own.abort();

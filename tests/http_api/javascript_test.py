@@ -132,6 +132,23 @@ class Example(SharedClusterTest):
             }
         """, ttl_ms=10_000))
 
+    def test_a_renewal_is_not_repeated_while_it_takes_as_long_as_usual(self) -> None:
+        """At round trips of 100 ms, a follower needs 0.7 s, because it first dials the leader."""
+        self.finish(self.start("""
+            import timers from "node:timers/promises";
+            import {syncBuiltinESMExports} from "node:module";
+            const {setTimeout} = timers, pauses = [];
+            let time = 0;
+            setClocks(() => time);
+            timers.setTimeout = (ms, ...words) => pauses.push(ms) && setTimeout(60_000, ...words);
+            syncBuiltinESMExports();
+            for (const duration of [700, 5000, 10, 10]) {
+              globalThis.fetch = () => setTimeout(1).then(() => (time += duration, new Response("{}")));
+              await call(cluster, "leases/renew", {lease: "x"}, 9000);
+            }
+            assert.deepEqual(pauses, [500, 1000, 1000, 500]);
+        """, ttl_ms=10_000))
+
     def test_a_renewal_overtakes_a_crowd_of_requests_for_different_locks(self) -> None:
         self.finish(self.start("""
             let sent = 0;

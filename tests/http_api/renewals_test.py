@@ -82,6 +82,21 @@ class Renewals(unittest.TestCase):
             dns.lookup = (name, options, done) => lookup(++count < 3 ? "127.0.0.2" : "127.0.0.1", options, done);
             await client.withLock("a", awaitTest, {{waitMs: 30_000}});"""))
 
+    def test_the_first_handshake_after_a_silence_ends_the_other_dials(self) -> None:
+        """The server ignores two dials, and replies on later connections when the client has closed those."""
+        cluster = SecureCluster(self, 1)
+        self.finish(self.start(cluster, f"""
+            import https from "node:https"; import net from "node:net";
+            const closes = [], read = (kind) => fs.readFileSync(`{cluster.folder}/node.${{kind}}`);
+            const node = https.createServer({{cert: read("crt"), key: read("key")}}, (request, response) =>
+              Promise.all(closes).then(() => response.end('{{"holders": []}}')));
+            const port = net.createServer((socket) =>
+              closes.length < 2 ? closes.push(once(socket.resume(), "close")) : node.emit("connection", socket));
+            await once(port.listen(0, "127.0.0.1"), "listening");
+            await new Client({{endpoints: `https://127.0.0.1:${{port.address().port}}`, caFile, timeoutMs: 20_000}}).leader("a");
+            await awaitTest();
+            process.exit();"""))
+
     def test_ten_seconds_without_a_leader_cost_few_handshakes(self) -> None:
         cluster = SecureCluster(self, 3)
         *others, survivor = cluster.roles()
