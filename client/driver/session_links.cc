@@ -5,6 +5,7 @@
 
 #include <lockd/boot_clock.h>
 #include "client/net/kept_connections.h"
+#include "protocol/base/text.h"
 
 namespace lockd::client {
 
@@ -26,6 +27,10 @@ SessionLinks::~SessionLinks() {
 void SessionLinks::CarryOut(const SessionActions& actions) {
   for (const LinkId link : actions.close) Close(link);
   for (const Dial& dial : actions.dial) Enqueue(dial);
+  for (const std::string& member : actions.members) {
+    const absl::StatusOr<HostPort> address = ParseHostPort(member);
+    if (address.ok() && Environment::Get() == nullptr) loop_.names->Prefetch(address->host);
+  }
   if (std::exchange(send_link_, actions.send_link) != actions.send_link) to_send_.clear();
   to_send_ += actions.send;
 }

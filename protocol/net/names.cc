@@ -42,6 +42,7 @@ struct Names::Job {
     addresses = std::move(found);
   }
 
+  const std::chrono::steady_clock::time_point started_at = std::chrono::steady_clock::now();
   int end_fd = -1;  // constant; becomes readable when the lookup ends
   Mutex mutex;
   bool is_done ABSL_GUARDED_BY(mutex) = false;
@@ -73,7 +74,7 @@ class Waiting final : public Names::Query {
  public:
   explicit Waiting(const asio::any_io_executor& executor) : end_(executor), timer_(executor) {}
 
-  void Start(int end_fd, std::chrono::milliseconds timeout, std::function<void()> done) {
+  void Start(int end_fd, std::chrono::nanoseconds timeout, std::function<void()> done) {
     done_ = std::move(done);
     const auto self = std::static_pointer_cast<Waiting>(shared_from_this());
     const auto finish = [self](const error_code& error) {
@@ -156,6 +157,8 @@ std::shared_ptr<Names::Job> Names::Start(const std::string& host) const {
 
 bool Names::MakeRoom() {
   for (auto host = hosts_.begin(); hosts_.size() >= kHostsMax && host != hosts_.end();) {
+    Addresses ignored;
+    if (const auto job = host->second.running) (void)TakeResult(host->first, job, &ignored);
     host = host->second.running == nullptr ? hosts_.erase(host) : std::next(host);
   }
   return hosts_.size() < kHostsMax;
@@ -182,14 +185,21 @@ std::shared_ptr<Names::Query> Names::Find(const asio::any_io_executor& executor,
   const std::shared_ptr<Job> job = JobFor(host);
   const auto known = hosts_.find(host);
   const bool is_known = known != hosts_.end() && !known->second.known.empty();
+  const auto age = std::chrono::steady_clock::now() - job->started_at;
   auto query = std::make_shared<Waiting>(executor);
-  query->Start(job->end_fd, is_known ? kTimeoutIfCached : timeout_,
+  query->Start(job->end_fd, is_known ? kTimeoutIfCached - age : timeout_,
                [self = shared_from_this(), host, job, on_found = std::move(on_found)] {
                  Addresses addresses;
                  const error_code error = self->TakeResult(host, job, &addresses);
                  on_found(error, addresses);
                });
   return query;
+}
+
+void Names::Prefetch(const std::string& host) {
+  error_code not_numeric;
+  asio::ip::make_address(host, not_numeric);
+  if (not_numeric && !hosts_.contains(host)) (void)JobFor(host);
 }
 
 error_code Names::TakeResult(const std::string& host, const std::shared_ptr<Job>& job,

@@ -39,7 +39,7 @@ class Names : public std::enable_shared_from_this<Names> {
 
   // How long a query waits for a lookup. kLookupTimeout is slightly shorter than a client's dial
   // timeout, so that the client can report the cause. If the host has cached addresses, the query
-  // waits only for kTimeoutIfCached and then uses those.
+  // uses those once the lookup has run for kTimeoutIfCached.
   static constexpr std::chrono::milliseconds kLookupTimeout{1'800};
   static constexpr std::chrono::milliseconds kTimeoutIfCached{100};
 
@@ -52,6 +52,8 @@ class Names : public std::enable_shared_from_this<Names> {
   // Calls `on_found` once, on `executor`, unless the query is cancelled first.
   std::shared_ptr<Query> Find(const boost::asio::any_io_executor& executor, const std::string& host,
                               OnFound on_found);
+  // Starts the first lookup of a host name, because the name server may be down when it is needed.
+  void Prefetch(const std::string& host);
 
  private:
   struct Job;  // one lookup, shared with its thread

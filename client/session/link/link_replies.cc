@@ -193,6 +193,7 @@ bool Link::OnMembers(LocalTime now, const FrameView& frame) {
     }
   }
   finder_.OnMembers(addresses);
+  context_.actions.members = std::move(addresses);
   SetRelayedTo(now, relayed_to);  // The leader may have changed between the hello and the attach.
   return true;
 }
