@@ -6,6 +6,7 @@
 #include <climits>
 #include <exception>
 
+#include <lockd/boot_clock.h>
 #include "absl/strings/str_cat.h"
 #include "client/net/uncancellable.h"
 #include "protocol/base/text.h"
@@ -33,6 +34,14 @@ void Warnings::Warn(const std::string& text) const {
 }
 
 void Warnings::WarnOfLongWait(absl::string_view name) const {
+  {
+    const MutexLock lock(&mutex_);
+    if (const LocalTime now = BootClock::Read(); now >= repeat_at_) {
+      awaited_.clear();
+      repeat_at_ = AddMs(now, 60'000);
+    }
+    if (!awaited_.emplace(name).second) return;
+  }
   WarnUnlessQuiet(
       absl::StrCat("still waiting for ", QuoteForLog(name),
                    " after 10 s, which this client itself holds; if the holder waits for "

@@ -6,11 +6,14 @@
 
 #include <chrono>
 #include <functional>
+#include <set>
 #include <string>
 
 #include <lockd/completion.h>
 #include <lockd/options.h>
 #include "absl/strings/string_view.h"
+#include "protocol/base/mutex.h"
+#include "protocol/base/time.h"
 
 namespace lockd::internal {
 
@@ -33,12 +36,17 @@ class Warnings {
   void WarnUnlessQuiet(const std::string& text) const {
     if (!is_quiet_) Warn(text);
   }
+  // Warns of each name once a minute, however many requests wait for it.
   void WarnOfLongWait(absl::string_view name) const;
 
  private:
   bool is_quiet_ = false;
   std::function<void(const std::string&)> on_warning_;
   CompletionContext context_;
+
+  mutable Mutex mutex_;
+  mutable std::set<std::string> awaited_ ABSL_GUARDED_BY(mutex_);  // in recent warnings
+  mutable LocalTime repeat_at_ ABSL_GUARDED_BY(mutex_){0};
 };
 
 }  // namespace lockd::internal

@@ -47,6 +47,7 @@ class ClientRules : public BlockingFixture {
 
   template <typename Mutex>
   void ExpectWaitAfterHandOn(Mutex& first, Mutex& second) {
+    cluster_.Advance(1min);  // The client does not repeat a warning sooner.
     PoolThread dispatcher;
     dispatcher.Run([&] {
       first.lock();

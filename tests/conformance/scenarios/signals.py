@@ -58,17 +58,22 @@ def jeopardy_precedes_loss(run: Run) -> None:
 
 @scenario(needs=["log", "ownership"])
 def long_wait_warns(run: Run) -> None:
-    """A second read queues behind a writer, which waits for the client's first read. Only the read logs a warning."""
+    """Further reads queue behind a writer, which waits for the client's first read. Together they log one warning."""
     client = run.client()
     hold = client.acquire(run.new_lock("shared"))
     [writer] = run.queue_all(run.client(), [hold.lock.blocker()])
-    [reader] = run.queue_all(client, [hold.lock])
+    readers = run.queue_all(client, [hold.lock] * 5)
+    time.sleep(2)  # Some clients look for long waits once a second.
+    readers += run.queue_all(client, [hold.lock] * 5)
     time.sleep(WARNING_DELAY + 1)
-    expect_logged_once(reader, "this client")
-    reader.expect_waiting()
+    expect_logged_once(readers[0], "this client")
+    for reader in readers:
+        reader.expect_waiting()
     run.hand_over(hold, [writer])
-    reader.expect_granted()
-    reader.release()
+    for reader in readers:
+        reader.expect_granted()
+    for reader in readers:
+        reader.release()
 
 
 @scenario(cluster=TunnelledNode, needs=["log"])
