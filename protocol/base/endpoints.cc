@@ -5,6 +5,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 
 namespace lockd {
@@ -16,7 +17,14 @@ bool IsHost(absl::string_view host) {
   });
 }
 
+absl::Status CheckNoPassword(absl::string_view endpoints) {
+  if (!absl::StrContains(endpoints, '@')) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "an endpoint cannot contain a user name or password; use a token file or a certificate");
+}
+
 absl::StatusOr<HostPort> ParseEndpoint(absl::string_view text) {
+  if (absl::Status status = CheckNoPassword(text); !status.ok()) return status;
   absl::StatusOr<HostPort> address = ParseHostPort(text);
   if (address.ok()) return address;
   address = ParseHostPort(absl::StrCat(text, ":7420"));
@@ -27,6 +35,7 @@ absl::StatusOr<HostPort> ParseEndpoint(absl::string_view text) {
 }
 
 absl::StatusOr<std::vector<std::string>> ParseEndpoints(const std::vector<std::string>& lists) {
+  if (absl::Status status = CheckNoPassword(absl::StrJoin(lists, ",")); !status.ok()) return status;
   std::vector<std::string> endpoints;
   bool has_port = false;
   for (const std::string& list : lists) {

@@ -14,6 +14,7 @@
 #include <cstring>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/tls/openssl_use.h"
 #include "protocol/tls/tls_peer.h"
@@ -115,6 +116,10 @@ std::vector<X509*> FindRevokedAuthorities(SSL_CTX* context, const Revocations& r
 absl::StatusOr<std::string> ReadTlsFile(absl::string_view what, const std::string& path,
                                         size_t bytes_max) {
   if (path.empty()) return std::string();
+  if (absl::StrContains(path, "-----BEGIN")) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the ", what, " must be a path, not the content of the file"));
+  }
   std::FILE* const file = std::fopen(path.c_str(), "re");
   if (file == nullptr) return Invalid(what, path, std::strerror(errno));
   std::string text;
