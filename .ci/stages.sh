@@ -4,7 +4,7 @@
 # End-to-end tests mostly wait, and leave the processors idle. A stage can therefore have a function prepare_STAGE for work
 # that only computes. After the first stage, these functions run in the background at idle priority. Each stage waits for
 # its own.
-stages=(packages run test build extra costs go java http languages credentials faults once fencing site mutants simulation model lint asan fuzz)
+stages=(packages run test build extra costs go java http languages credentials names faults once fencing site mutants simulation model lint asan fuzz)
 
 # These tests run only in the jobs `long` and `searches`.
 long_tests='^embedding_test/|\.Slow(FourHundredDays|EveryKindOfFaultIsInjected|NoCrashOfAllNodes)'
@@ -62,6 +62,9 @@ stage_languages() { test_with_adapters tests/conformance/counter_test.py; }
 
 # Clients of all languages accept the same forms of certificates, keys and access tokens.
 stage_credentials() { test_with_adapters tests/conformance/credentials_test.py; }
+
+# Clients fail over while the name server is down.
+stage_names() { test_with_adapters tests/conformance/host_names_test.py; }
 
 # Clients of all languages, lease files and HTTP leases keep their locks under random faults.
 random_faults() {
