@@ -32,11 +32,10 @@ asio::awaitable<internal::WaitResult> AwaitElection(Client& client, const std::s
   const auto start = [&](std::shared_ptr<internal::ClientShared> shared,
                          asio::cancellation_slot slot,
                          internal::Completion<internal::WaitResult> done) {
-    internal::WaitTerms terms = internal::CampaignTerms();
-    terms.confirms_revocation_at_release = true;
     internal::StartWait(
         std::make_shared<internal::SessionSource>(std::move(shared), options.session),
-        {.claims = {{name}}, .value = options.value}, std::move(terms), slot, std::move(done));
+        {.claims = {{name}}, .value = options.value}, internal::CampaignTerms(), slot,
+        std::move(done));
   };
   return client.Initiate<internal::WaitResult>(start, asio::use_awaitable);
 }

@@ -11,7 +11,8 @@ namespace lockd::internal {
 
 // A campaign ends at its first setback, so that the election can report it and pause.
 inline WaitTerms CampaignTerms() {
-  return {.on_setback = [](const absl::Status&) { return false; }};
+  return {.confirms_revocation_at_release = true,
+          .on_setback = [](const absl::Status&) { return false; }};
 }
 
 inline absl::Status LeadershipLost() {

@@ -107,6 +107,15 @@ void DistributedLock::Reset() noexcept {
   }
 }
 
+internal::PendingRelease::PendingRelease(const PendingRelease& other)
+    : hold_(other.hold_), is_unused_(other.is_unused_) {
+  if (hold_ != nullptr) ++hold_->pending_releases;
+}
+
+void internal::PendingRelease::Drop() {
+  if (--hold_->pending_releases == 0) ReleaseHold(hold_, is_unused_, nullptr);
+}
+
 absl::Status ConvertResult::ToStatus() const {
   const absl::string_view text = message.empty() ? ToString(status) : absl::string_view(message);
   switch (status) {

@@ -209,6 +209,7 @@ struct HoldState {
   SharedDeadline hold_deadline{LocalTime(0)};
   std::atomic<bool> is_revoked{false};  // by an operator; set before hold_deadline is lost
   std::atomic<bool> is_loss_logged{false};
+  std::atomic<uint32_t> pending_releases{1};  // the copies of its PendingRelease
   LazyStopSource lost;
   std::stop_source wanted{std::nostopstate};
   std::atomic<bool> is_wanted{false};  // set before `wanted` is stopped

@@ -78,6 +78,39 @@ void SetHoldValue(const HoldState& hold, std::string value, boost::asio::cancell
                   Completion<SetValueStatus> done);
 void ConvertHold(const HoldState& hold, LockMode mode, ConvertOptions options,
                  boost::asio::cancellation_slot slot, Completion<ConvertResult> done);
+
+// Owns a hold from the call of Release until Asio starts the operation. That never happens in a
+// cancelled coroutine, or if a deferred operation is dropped. The last copy then releases the hold.
+class PendingRelease {
+ public:
+  PendingRelease(std::shared_ptr<HoldState> hold, bool is_unused)
+      : hold_(std::move(hold)), is_unused_(is_unused) {}
+  PendingRelease(const PendingRelease& other);
+  PendingRelease(PendingRelease&& other) noexcept = default;
+  PendingRelease& operator=(PendingRelease other) noexcept {
+    std::swap(hold_, other.hold_);
+    std::swap(is_unused_, other.is_unused_);
+    return *this;
+  }
+  ~PendingRelease() {
+    if (hold_ != nullptr) Drop();
+  }
+
+  [[nodiscard]] bool empty() const { return hold_ == nullptr; }
+  // Starts the release. This copy is never dropped, so no other one can become the last.
+  template <typename Handler>
+  void Start(Handler&& handler, const CompletionContext& context) {
+    ReleaseHold(hold_, is_unused_,
+                MakeCompletion<ReleaseStatus>(std::forward<Handler>(handler), context));
+    hold_.reset();
+  }
+
+ private:
+  void Drop();
+
+  std::shared_ptr<HoldState> hold_;
+  bool is_unused_;
+};
 }  // namespace internal
 
 class DistributedLock {
@@ -227,7 +260,7 @@ class DistributedLock {
   // continues in the background, and the result is kReleased if the lock was still held.
   ReleaseStatus Release();
   // void(ReleaseStatus). From the call on, held() is false and the object is empty. The call cannot
-  // be cancelled.
+  // be cancelled. An operation that is destroyed before it starts releases the lock too.
   template <typename CompletionToken>
   auto Release(CompletionToken&& token) {
     return StartRelease(false, std::forward<CompletionToken>(token));
@@ -250,15 +283,14 @@ class DistributedLock {
   auto StartRelease(bool is_unused, CompletionToken&& token) {
     return boost::asio::async_initiate<CompletionToken, void(ReleaseStatus)>(
         [](auto handler, const internal::CompletionContext& context,
-           const std::shared_ptr<internal::HoldState>& hold, bool unused) {
-          if (hold == nullptr) {
+           internal::PendingRelease release) {
+          if (release.empty()) {
             internal::PostResult(std::move(handler), ReleaseStatus::kNotHeld, context);
             return;
           }
-          internal::ReleaseHold(
-              hold, unused, internal::MakeCompletion<ReleaseStatus>(std::move(handler), context));
+          release.Start(std::move(handler), context);
         },
-        token, context_, std::exchange(hold_, nullptr), is_unused);
+        token, context_, internal::PendingRelease(std::move(hold_), is_unused));
   }
 
   internal::CompletionContext context_;  // remains after a release or a move

@@ -5,6 +5,7 @@
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/co_spawn.hpp>
+#include <boost/asio/deferred.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -15,6 +16,7 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include <lockd/async_election.h>
@@ -126,6 +128,22 @@ TEST_F(ClientAcquire, TheNextHolderWaitsForTheReleaseOfARevokedHold) {
   result.lock.Reset();
   cluster_.Advance(100ms);
   EXPECT_FALSE(IsBusy("a"));
+}
+
+TEST_F(ClientAcquire, TheNextHolderWaitsForTheStepOfARevokedLeader) {
+  std::stop_source stop;
+  const auto step = [&](const DistributedLock& lead, const std::stop_token&) {
+    EXPECT_TRUE(observer_.Unlock("a").ok());
+    cluster_.Advance(5s);
+    EXPECT_FALSE(lead.held());
+    EXPECT_TRUE(IsBusy("a"));
+    stop.request_stop();
+    return true;
+  };
+  EXPECT_TRUE(LeaderElection(*client_, "a").Run(1s, step, stop.get_token()).ok());
+  const AcquireResult next = rival_.Acquire("a", kTry);
+  EXPECT_TRUE(next.granted());
+  EXPECT_EQ(next.lock.previous(), HoldEnd::kRevoked);
 }
 
 TEST_F(ClientAcquire, AMutexConfirmsAtOnceUnlessItsOptionsSayOtherwise) {
@@ -265,6 +283,41 @@ TEST_F(AsyncAcquire, KeepsItsSessionBetweenHoldsAndClosesItWhenIdle) {
   cluster_.Advance(600ms);
   EXPECT_EQ(CountSessions(), 0u);
   EXPECT_TRUE(Acquire("a").lock.held());
+}
+
+TEST_F(AsyncAcquire, AReleaseInACancelledCoroutineFreesTheLock) {
+  const AcquireResult keeps_session = Acquire("b");
+  AcquireResult result = Acquire("a");
+  const auto work = [&]() -> asio::awaitable<void> {
+    std::ignore = co_await result.lock.WaitForLoss(asio::use_awaitable);
+    co_await result.lock.Release(asio::use_awaitable);
+  };
+  const auto on_end = [this](std::exception_ptr error) { error_ = std::move(error); };
+  asio::co_spawn(context_, work, asio::bind_cancellation_slot(cancel_.slot(), on_end));
+  cluster_.Advance(1s);
+  cancel_.emit(asio::cancellation_type::terminal);
+  cluster_.Advance(1s);
+  EXPECT_NE(error_, nullptr);
+  EXPECT_TRUE(observer_.GetLock("a")->holders.empty());
+}
+
+TEST_F(AsyncAcquire, ADeferredReleaseThatNeverStartsFreesTheLock) {
+  AcquireResult result = observer_.Acquire("a", {.at_least = 1h});
+  ASSERT_TRUE(result.granted());
+  std::ignore = result.lock.ReleaseUnused(asio::deferred);
+  cluster_.Advance(1s);
+  EXPECT_TRUE(observer_.GetLock("a")->holders.empty());
+}
+
+TEST_F(AsyncAcquire, ACopyOfADeferredReleaseOutlivesTheOriginal) {
+  std::optional original(Acquire("a").lock.Release(asio::deferred));
+  const auto copy = *original;
+  original.reset();
+  cluster_.Advance(1s);
+  std::optional<ReleaseStatus> status;
+  copy([&](ReleaseStatus result) { status = result; });
+  cluster_.Advance(1s);
+  EXPECT_EQ(status, ReleaseStatus::kReleased);
 }
 
 TEST_F(AsyncAcquire, WaitForLossEndsWithAReleaseOrACancellation) {
