@@ -98,7 +98,7 @@ void PeerTransport::Admit(SecuredSocket socket) {
     return;
   }
   const PeerLinkId link(++last_link_);
-  node_->OnPeerAccepted(link);
+  node_->OnPeerAccepted(link, is_plain);
   Open(link, std::move(socket));
   on_input_();
 }

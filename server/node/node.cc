@@ -166,8 +166,8 @@ const std::vector<state::Member>& Node::peers() const {
 void Node::OnPeerDialed(NodeId peer, PeerLinkId link) {
   impl_->peers.links().OnDialed(peer, link);
 }
-void Node::OnPeerAccepted(PeerLinkId link) {
-  impl_->peers.links().OnAccepted(link);
+void Node::OnPeerAccepted(PeerLinkId link, bool lacks_certificate) {
+  impl_->peers.links().OnAccepted(link, lacks_certificate);
 }
 void Node::OnPeerFrame(PeerLinkId link, const FrameView& frame) {
   impl_->housekeeping.OnFrame(frame.header.opcode);

@@ -92,7 +92,8 @@ class Node {
   void OnPeerRefused(NodeId peer);
   // No answer in time, or no such name: this says nothing about its process.
   void OnPeerUnreachable(NodeId peer);
-  void OnPeerAccepted(PeerLinkId link);
+  // `lacks_certificate`: this node has TLS, but the link is plain, as `--tls optional` allows.
+  void OnPeerAccepted(PeerLinkId link, bool lacks_certificate = false);
   void OnPeerFrame(PeerLinkId link, const FrameView& frame);
   // The byte stream was not frames: the link is closed with a reason.
   void OnPeerGarbage(PeerLinkId link, const absl::Status& error);

@@ -1,11 +1,12 @@
 """Nodes that have bootstrapped alone by mistake grant nothing once their --peers name each other."""
 import json
+import re
 import shutil
 import subprocess
 import unittest
 
 import lockd
-from nodes import BIN, TIMEOUT, Cluster, eventually, free_address
+from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually, free_address
 
 SMALL = "--segment-bytes=1MiB"
 
@@ -180,6 +181,48 @@ class SoleVoterTest(unittest.TestCase):
                                   f"--peer-listen={machines.peers[1]}")
             self.assertEqual(done.returncode, status, f"{value}: {done.stderr}")
             self.assertIn(message, done.stderr)
+
+
+class ForgottenJoinTest(unittest.TestCase):
+    def start_alone(self, cluster, *flags):
+        """Adds node 2 to a single node, but starts it without --join. Returns when the member has dialled it."""
+        peer = free_address(self)
+        cluster.ask("member", "add", peer)
+        cluster.peers.append(peer)
+        for addresses in (cluster.endpoints, cluster.sites):
+            addresses.append(free_address(self))
+        cluster.start(1, "--peers=", *flags)
+        self.assertTrue(eventually(lambda: re.search("node 2 belongs to (a )?cluster", cluster.log(0))), cluster.log(0))
+
+    def lock(self, cluster, timeout="30s"):
+        return cluster.lockctl("lock", "job", "--try", f"--timeout={timeout}", "--endpoints", cluster.endpoints[1], "--", "true")
+
+    def test_the_node_grants_nothing_while_its_cluster_dials_it(self):
+        cluster = Cluster(self, 1, SMALL)
+        self.start_alone(cluster)
+        self.assertEqual(self.lock(cluster, "300ms").returncode, 123)
+        self.assertTrue(eventually(lambda: "--join is missing" in cluster.get(1, "/health")[1]))
+        self.assertEqual(cluster.get(1, "/health")[0], 503)
+        cluster.ask("lock", "job", "--endpoints", cluster.endpoints[0], "--", "true")
+        cluster.stop(0)
+        self.assertEqual(self.lock(cluster).returncode, 0)
+
+    def test_with_tls(self):
+        cluster = SecureCluster(self, 1, SMALL)
+        self.start_alone(cluster)
+        self.assertEqual(self.lock(cluster, "300ms").returncode, 123)
+        cluster.nodes[1].await_log("--join is missing")
+
+    def test_a_dial_without_a_certificate_stops_no_node_that_has_tls(self):
+        cluster = Cluster(self, 1, SMALL)
+        subprocess.run([BIN / "lockd", "certificates", cluster.folder], check=True, capture_output=True)
+        self.start_alone(cluster, "--certificate=node.crt", "--key=node.key", "--authority=authority.crt", "--tls=optional")
+        self.assertEqual(self.lock(cluster).returncode, 0)
+
+    def test_a_cluster_of_another_name_stops_no_node(self):
+        cluster = Cluster(self, 1, SMALL)
+        self.start_alone(cluster, "--cluster-name=other")
+        self.assertEqual(self.lock(cluster).returncode, 0)
 
 
 unittest.main()

@@ -75,8 +75,9 @@ void PeerLinks::OnDialed(NodeId peer, PeerLinkId id) {
   SayHello(id, links_[id]);  // the link may have moved: others are gone
 }
 
-void PeerLinks::OnAccepted(PeerLinkId id) {
+void PeerLinks::OnAccepted(PeerLinkId id, bool lacks_certificate) {
   links_[id] = Link{};
+  links_[id].lacks_certificate = lacks_certificate;
   const auto accepted = std::count_if(links_.begin(), links_.end(),
                                       [](const auto& entry) { return !entry.second.is_dialed; });
   if (static_cast<size_t>(accepted) > options_.accepted_links_max) CloseOldestStranger();
@@ -197,6 +198,10 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
       Refuse(id, pb::ERROR_CODE_IDENTITY, verdict.message);
       return;
     case Verdict::Kind::kWrongCluster:
+      if (hello.to_node_id() != 0 && claim.cluster_name == options_.cluster_name &&
+          !link.lacks_certificate) {
+        expected_until_ = AddMs(now_, kExpectedMs);
+      }
       Refuse(id, pb::ERROR_CODE_WRONG_CLUSTER, verdict.message);
       return;
     case Verdict::Kind::kFatal:
@@ -375,6 +380,7 @@ void PeerLinks::SetOwnProgress(bool has_log, raft::Term term, raft::Index last_i
 
 void PeerLinks::OnTime(LocalTime now) {
   now_ = now;
+  if (expected_until_ && now >= *expected_until_) expected_until_.reset();
   std::vector<PeerLinkId> late;
   for (auto& [id, link] : links_) {
     if (link.said) SayHello(id, link);
@@ -404,7 +410,7 @@ LocalTime PeerLinks::NextWakeup() const {
   for (const auto& [id, link] : links_) {
     if (link.hello_deadline) next = std::min(next, *link.hello_deadline);
   }
-  return next;
+  return std::min(next, expected_until_.value_or(kNeverLocal));
 }
 
 PeerLinks::News PeerLinks::NewsFor(const Link& link) const {

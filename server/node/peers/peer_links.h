@@ -60,7 +60,7 @@ class PeerLinks {
         frame_deadlines_(options.peer_frame_timeout_ms) {}
 
   void OnDialed(NodeId peer, PeerLinkId link);
-  void OnAccepted(PeerLinkId link);
+  void OnAccepted(PeerLinkId link, bool lacks_certificate = false);
   // The message in the frame, if it is one that counts.
   [[nodiscard]] std::optional<PeerMessage> OnFrame(PeerLinkId link, const FrameView& frame);
   void OnGarbage(PeerLinkId link, const absl::Status& error);
@@ -102,6 +102,8 @@ class PeerLinks {
   [[nodiscard]] bool IsLinked(NodeId peer) const { return LinkTo(peer) != links_.end(); }
   // Returns the link that this node has dialled to `peer`, if that port accepts relays, or zero.
   [[nodiscard]] PeerLinkId LinkForRelaysTo(NodeId peer) const;
+  // Returns true if another cluster of this name has recently dialled this node by its id.
+  [[nodiscard]] bool IsExpectedElsewhere() const { return expected_until_.has_value(); }
 
   // -- For health reports --
   // Returns true if a link with `peer`, in either direction, has passed the hello.
@@ -173,6 +175,7 @@ class PeerLinks {
     std::optional<LocalTime> hello_deadline;
     std::optional<std::vector<NodeId>> silent_members{};  // from its last hello
     Feedback feedback{};                                  // likewise
+    bool lacks_certificate = false;
   };
 
   // The frame is of a link that may carry messages.
@@ -206,6 +209,8 @@ class PeerLinks {
 
   // Several times the longest pause between two dials, so that a lasting rejection is always shown.
   static constexpr int64_t kRejectionShownMs = 3'000;
+  // Outlasts a short outage of the cluster that dials.
+  static constexpr int64_t kExpectedMs = 10'000;
   // With this many, a hello still fits into kHelloFrameBytesMax.
   static constexpr size_t kSilentMembersMax = 32;
   static constexpr int64_t kStrangerWarningMs = 10'000;
@@ -232,6 +237,7 @@ class PeerLinks {
   std::vector<NodeId> silent_members_;
   uint64_t silent_members_version_ = 0;  // increases with each change of `silent_members_`
   std::map<NodeId, Rejection> rejections_;
+  std::optional<LocalTime> expected_until_;
   std::map<NodeId, Feedback> feedback_;
   absl::btree_map<PeerLinkId, Link> links_;
   RaftSender raft_sender_;

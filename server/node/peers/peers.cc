@@ -157,6 +157,16 @@ void Peers::PublishProgress() {
 
 void Peers::Housekeep(const std::string& obstacle) {
   links_.OnTime(context_.now);
+  const NodeOptions& options = context_.options;
+  join_refusal_.clear();
+  if (links_.IsExpectedElsewhere() && options.node_id != NodeId{1} && !options.is_restored &&
+      options.bootstrap_members.size() == 1 && formation_.IsAlone()) {
+    join_refusal_ =
+        absl::StrCat("node ", options.node_id,
+                     " grants no locks: it has formed a cluster of its own, but another cluster of "
+                     "this name dials it as a member. Probably --join is missing: start the node "
+                     "with --join and an empty data directory");
+  }
   std::string reason = formation_.WaitsFor();
   if (reason.empty()) reason = obstacle;
   if (reason == logged_waiting_reason_) return;

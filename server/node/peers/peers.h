@@ -7,6 +7,10 @@
 // --peers names a node that was never a member, sole_voter_refusal() is set. The node then
 // serves only operators' requests, which let it grow.
 //
+// The same holds for a new member that was started without --join, while its cluster dials it. Node
+// 1 is exempt: every single node has that id by default, so a wrong address could stop any of them.
+// So is a restored node, which the remains of its old cluster may still dial.
+//
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_PEERS_PEERS_H_
 #define LOCKD_SERVER_NODE_PEERS_PEERS_H_
@@ -37,7 +41,9 @@ class Peers {
     return context_.has_started && formation_.participates();
   }
   // If not empty, this node is a sole voter that serves no sessions for this reason.
-  [[nodiscard]] const std::string& sole_voter_refusal() const { return sole_voter_refusal_; }
+  [[nodiscard]] const std::string& sole_voter_refusal() const {
+    return join_refusal_.empty() ? sole_voter_refusal_ : join_refusal_;
+  }
   // Lists the applied members, with the client addresses that they announce now.
   void FillMembers(google::protobuf::RepeatedPtrField<pb::MemberRecord>* members) const;
 
@@ -75,6 +81,7 @@ class Peers {
   Formation formation_;
   PeerLinks links_{context_.options, formation_, context_.outbox};
   std::string sole_voter_refusal_;
+  std::string join_refusal_;
   std::string logged_waiting_reason_;
   std::vector<state::Member> adopted_;
   NodeId adopted_last_id_;
