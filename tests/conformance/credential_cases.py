@@ -35,6 +35,7 @@ class Case:
     files: dict[str, File]  # by the variable's name, without LOCKD_
     cause: str = ""  # If it is set, the client must fail with a message that matches it.
     may_work: bool = False  # The manual does not promise this form, but some clients accept it.
+    in_handshake: bool = False  # The node refuses it. HTTP clients skip the case, because they retry until their timeout.
     endpoint: str = "{}"
 
 
@@ -140,4 +141,9 @@ def own_ca_cases() -> list[Case]:
         Case("a key of another type", files | {"KEY": rsa_owner.key_pem}, mismatch),
         # The line protocol cannot carry white space.
         Case("a key in place of its path", files | {"KEY": "".join(owner.key_pem.decode().split())}, "must be a path"),
+        Case("an expired certificate", _files(client(age=2 * pki.DAY, seconds=-pki.DAY)), "expired", in_handshake=True),
+        Case("a certificate without its intermediate", files | {"CERTIFICATE": owner.pem},
+             "unknown.(ca|certificate authority)|not trust", in_handshake=True),
+        Case("a certificate only for servers", _files(ISSUER.issue("billing-1", usages=(pki.SERVER,))),
+             "unsupported.certificate|refuses this program's certificate", in_handshake=True),
     ]

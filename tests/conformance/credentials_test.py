@@ -83,7 +83,10 @@ class CredentialsTest(unittest.TestCase):
                     adapter, is_usable = Adapter(name, command), True
                     scope.callback(adapter.stop)
                     while remaining and is_usable:
-                        case, is_usable = remaining.pop(), False
+                        case = remaining.pop()
+                        if case.in_handshake and adapter.speaks_http:
+                            continue
+                        is_usable = False
                         with self.subTest(case.name, client=name):
                             adapter.log.clear()
                             event, *words = try_lock(adapter, node, case)

@@ -1,6 +1,7 @@
 package lockd;
 
 import java.io.ByteArrayOutputStream;
+import java.io.FilterOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.net.InetAddress;
@@ -154,7 +155,7 @@ final class Connection {
   private void connect(List<InetAddress> addresses, int port) throws IOException {
     IOException failure = new IOException("the dial was abandoned");
     for (InetAddress address : addresses) {
-      socket = new Socket(Proxy.NO_PROXY);
+      socket = new NodeSocket();
       if (isClosed) break;
       try {
         socket.setTcpNoDelay(true);
@@ -194,6 +195,30 @@ final class Connection {
       }
     } finally {
       close(); // Waiting for the mutex can run out of memory.
+    }
+  }
+
+  /**
+   * A node that refuses the client's certificate hangs up while the client still writes. So a failed write does not end
+   * a dial. The next read fails at once, and usually has the node's reason.
+   */
+  private final class NodeSocket extends Socket {
+    NodeSocket() {
+      super(Proxy.NO_PROXY);
+    }
+
+    @Override
+    public OutputStream getOutputStream() throws IOException {
+      return new FilterOutputStream(super.getOutputStream()) {
+        @Override
+        public void write(byte[] bytes, int offset, int length) throws IOException {
+          try {
+            this.out.write(bytes, offset, length);
+          } catch (IOException e) {
+            if (writer != null) throw e; // It starts after the hello.
+          }
+        }
+      };
     }
   }
 }
