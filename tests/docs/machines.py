@@ -20,8 +20,9 @@ PATH = "/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin"
 SET_UP = """
 mount --no-mtab -t tmpfs -o mode=755 none /run
 for tree in etc usr var; do
-  mkdir $tree $tree.work
-  mount --no-mtab -t overlay overlay -o lowerdir=/$tree,upperdir=$PWD/$tree,workdir=$PWD/$tree.work /$tree
+  layer=/run/layers/$tree  # An upper layer cannot be on an overlay, as /tmp is in a container.
+  mkdir -p $layer $layer.work
+  mount --no-mtab -t overlay overlay -o lowerdir=/$tree,upperdir=$layer,workdir=$layer.work /$tree
 done
 cp "$1"/* /usr/local/sbin/
 ln -s "$2" /run/prometheus-package
