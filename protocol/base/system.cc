@@ -281,6 +281,30 @@ std::optional<ProcessEntry> ReadProcessEntry(const char* folder,
   return process;
 }
 
+// Returns false if the system hides the thread's system call.
+bool IsCreatingProcess(const std::string& folder) {
+  int64_t call = -1;
+  if (!(std::ifstream(absl::StrCat("/proc/", folder, "/syscall")) >> call)) return false;
+#ifdef SYS_vfork
+  if (call == SYS_vfork) return true;
+#endif
+#ifdef SYS_clone3
+  if (call == SYS_clone3) return true;
+#endif
+  return call == SYS_clone;
+}
+
+Activity ActivityOfThread(const std::string& folder) {
+  ProcessDetails details;
+  ReadProcessEntry(folder.c_str(), &details);
+  const char state = details.state;
+  if (state == 'X' || state == 'Z') return Activity::kGone;
+  if (state == 'T') return Activity::kStopped;
+  if (state == 't' || (state == 'D' && IsCreatingProcess(folder))) return Activity::kHeld;
+  if (state == 'D') return Activity::kBlocked;
+  return state == 'R' ? Activity::kRunnable : Activity::kSleeping;
+}
+
 }  // namespace
 
 std::vector<ProcessEntry> VisibleProcesses() {
@@ -304,15 +328,8 @@ Activity ActivityOf(pid_t pid) {
   DIR* const folder = opendir(absl::StrCat("/proc/", pid, "/task").c_str());
   if (folder == nullptr) return activity;
   while (const dirent* const entry = readdir(folder)) {
-    ProcessDetails details;
     if (entry->d_name[0] == '.') continue;
-    ReadProcessEntry(absl::StrCat(pid, "/task/", entry->d_name).c_str(), &details);
-    const char state = details.state;
-    if (state == 'X' || state == 'Z') continue;
-    const bool is_blocked = state == 'D' || state == 't';
-    activity = std::max(activity, state == 'T' ? Activity::kStopped
-                                  : is_blocked ? Activity::kBlocked
-                                               : Activity::kRunning);
+    activity = std::max(activity, ActivityOfThread(absl::StrCat(pid, "/task/", entry->d_name)));
   }
   closedir(folder);
   return activity;

@@ -150,9 +150,9 @@ struct ProcessEntry {
 // Lists the processes. The system may hide some or all of them.
 [[nodiscard]] std::vector<ProcessEntry> VisibleProcesses();
 
-// In ascending order. A thread is kBlocked while a debugger or an uninterruptible system call holds
-// it, so that it has not acted on its signals yet. A thread that merely sleeps is kRunning.
-enum class Activity : uint8_t { kGone, kStopped, kBlocked, kRunning };
+// In ascending order. A kHeld thread waits for its tracer, or for its child after vfork. A kBlocked
+// one is in another uninterruptible system call, which may still be doing its work.
+enum class Activity : uint8_t { kGone, kStopped, kHeld, kBlocked, kRunnable, kSleeping };
 // Returns the activity of the process's most active thread.
 [[nodiscard]] Activity ActivityOf(pid_t pid);
 // Returns a number that grows whenever the process reaps a child, or 0 if it is unknown.

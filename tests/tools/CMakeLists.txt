@@ -26,6 +26,7 @@ lockd_python_test(lease e2e-slow)
 lockd_python_test(lock_timing e2e-slow)
 lockd_python_test(outages e2e-slow)
 lockd_python_test(pause e2e-slow)
+lockd_python_test(pause_in_kernel e2e-slow NEEDS namespaces fuse bindfs strace)
 lockd_python_test(help_pages unit ${CMAKE_COMMAND})
 if(NOT LOCKD_SANITIZE)  # sanitizers reserve more address space than the test allows
   lockd_python_test(thread_limit e2e-extra)

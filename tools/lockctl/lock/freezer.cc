@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <ctime>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -15,6 +16,17 @@
 
 namespace lockd::lockctl {
 namespace {
+
+// A stopped thread wakes for some microseconds, inside the kernel, when a tracer attaches or leaves.
+constexpr std::chrono::milliseconds kCpuTimeAtRestMax{10};
+
+// Returns zero if the process is gone.
+std::chrono::nanoseconds CpuTimeOf(pid_t pid) {
+  clockid_t clock{};
+  timespec time{};
+  if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &time) != 0) return {};
+  return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
+}
 
 // These programs share the code that relays a pseudo-terminal. If their child is stopped and
 // continued, they stop relaying, and can miss its exit.
@@ -56,7 +68,7 @@ absl::StatusOr<Freezer> Freezer::Freeze(pid_t guard, pid_t command, BootClock::t
   // next step.
   for (const sys::ProcessEntry& process : job) {
     while (process.parent != guard && BootClock::now() < until &&
-           sys::ActivityOf(process.parent) == sys::Activity::kRunning) {
+           sys::ActivityOf(process.parent) > sys::Activity::kBlocked) {
       poll(nullptr, 0, 1);
     }
     kill(process.pid, SIGSTOP);
@@ -71,14 +83,17 @@ absl::Status Freezer::Check(bool must_rest) {
     if (member.is_gone) continue;  // Its id may belong to another process by now.
     const sys::Activity activity = sys::ActivityOf(pid);
     member.is_gone = activity == sys::Activity::kGone;
-    if (member.has_stopped && activity > sys::Activity::kStopped) {
-      return absl::AbortedError(absl::StrCat("another process continued process ", pid));
-    }
-    if (must_rest && activity == sys::Activity::kRunning) {
+    have_all_stopped = have_all_stopped && activity == sys::Activity::kStopped;
+    if (member.cpu_time_at_rest.has_value()) {
+      if (activity == sys::Activity::kBlocked || activity == sys::Activity::kSleeping ||
+          CpuTimeOf(pid) > *member.cpu_time_at_rest + kCpuTimeAtRestMax) {
+        return absl::AbortedError(absl::StrCat("another process continued process ", pid));
+      }
+    } else if (must_rest && activity > sys::Activity::kHeld) {
       return absl::AbortedError(absl::StrCat("process ", pid, " did not stop"));
+    } else if (must_rest || activity == sys::Activity::kStopped) {
+      member.cpu_time_at_rest = CpuTimeOf(pid);
     }
-    member.has_stopped = activity == sys::Activity::kStopped;
-    have_all_stopped = have_all_stopped && member.has_stopped;
   }
   // One search can miss a process whose parent has just ended without leaving a zombie.
   if (have_all_stopped && quiet_searches_ >= 2) return absl::OkStatus();

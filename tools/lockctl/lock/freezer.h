@@ -9,7 +9,9 @@
 
 #include <sys/types.h>
 
+#include <chrono>
 #include <map>
+#include <optional>
 
 #include <lockd/boot_clock.h>
 #include "absl/status/status.h"
@@ -33,7 +35,7 @@ class Freezer {
  private:
   struct Member {
     bool was_stopped_before = false;
-    bool has_stopped = false;
+    std::optional<std::chrono::nanoseconds> cpu_time_at_rest;  // set once it must not run again
     bool is_gone = false;
   };
 
