@@ -236,13 +236,38 @@ class ProcessGroupTest(unittest.TestCase):
                 self.assertEqual(holder.wait(TIMEOUT), count)
 
     def test_every_stop_reaches_other_groups(self) -> None:
-        for (number, exit_status), tool in itertools.product(((signal.SIGHUP, 0), (signal.SIGPIPE, 141)),
-                                                             ("setsid --fork", "timeout 300")):
+        for number, exit_status, tool in ((signal.SIGHUP, 0, "setsid --fork"), (signal.SIGHUP, 0, "timeout 300"),
+                                          (signal.SIGPIPE, 141, "timeout 300")):
             with self.subTest(number, tool=tool):
                 holder = self.start(f"trap 'exit 0' HUP; {tool} {RUN_TOOL} & {IDLE}")
                 holder.send_signal(number)
                 self.await_file("cleaning")
                 self.assert_waits_for_the_tool(holder, exit_status)
+                self.assertRegex(self.errors(), rf"sent TERM to .*\b{self.tool} \(python")
+
+    def break_pipe_beside_a_daemon(self, *flags: str) -> tuple[subprocess.Popen[bytes], int]:
+        """Returns lockctl while it waits for the tool, and the id of the daemon."""
+        holder = self.start(f"id=$(setsid --fork sh -c 'echo $$; exec sleep 300 >&-'); echo $id >daemon; {JOB}", *flags)
+        daemon = int((self.folder / "daemon").read_text())
+        self.addCleanup(kill_if_running, daemon)
+        holder.send_signal(signal.SIGPIPE)
+        self.assertTrue(eventually(lambda: (self.folder / "cleaning").exists() or holder.poll() is not None))
+        return holder, daemon
+
+    def test_a_broken_pipe_spares_only_a_daemon(self) -> None:
+        holder, daemon = self.break_pipe_beside_a_daemon()
+        self.assert_waits_for_the_tool(holder, 141)
+        self.assertIn(state_of(daemon), "RSD")
+
+    def test_kill_after_spares_a_daemon_after_a_broken_pipe(self) -> None:
+        holder, daemon = self.break_pipe_beside_a_daemon("--ttl=120s", "--grace=0s", "--kill-after=200ms")
+        self.assertEqual((holder.wait(TIMEOUT), state_of(self.tool)), (141, "Z"))
+        self.assertIn(state_of(daemon), "RSD")
+
+    def test_a_loss_after_a_broken_pipe_stops_a_daemon(self) -> None:
+        holder, daemon = self.break_pipe_beside_a_daemon()
+        self.cluster.ask("unlock", "a")
+        self.assertEqual((holder.wait(TIMEOUT), state_of(daemon)), (122, "Z"))
 
     def test_a_process_that_ignores_the_signal_gets_term(self) -> None:
         for prefix, at_terminal in itertools.product(("", "setsid"), (False, True)):

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <cstdlib>
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
@@ -70,6 +71,11 @@ bool IsStopped(pid_t child) {
   siginfo_t info{};
   return waitid(P_PID, static_cast<id_t>(child), &info, WSTOPPED | WNOHANG | WNOWAIT) == 0 &&
          info.si_pid != 0;
+}
+
+bool HasLeftSession(pid_t pid) {
+  const pid_t session = getsid(pid);
+  return session >= 0 && session != getsid(0);
 }
 
 // A stopped process handles the signal only after it has been continued.
@@ -153,6 +159,13 @@ Child::~Child() {
 
 int Child::Signal(int signal) {
   if (!IsForGroup(signal)) return SignalCommand(signal);
+  if (signal == SIGKILL && spares_daemons()) {
+    SignalGroup(SIGKILL);
+    for (const pid_t pid : Descendants(guard_)) {
+      if (!HasLeftSession(pid)) kill(pid, SIGKILL);
+    }
+    return 0;
+  }
   const bool asks_to_end = std::ranges::count(kTerminatingSignals, signal) > 0;
   // HUP often means "reload". The other groups are listed first, so that the signal does not hit a
   // program that the command starts in order to clean up.
@@ -172,8 +185,19 @@ int Child::Signal(int signal) {
   return SignalCommand(0);
 }
 
-void Child::TerminateRest(bool spares_handlers) {
-  if (guard_ == 0 || job_signals_.contains(SIGTERM)) return;
+bool Child::spares_daemons() const {
+  return guard_ != 0 && end_.has_value() && end_->killed_by == SIGPIPE && group_signals_.empty();
+}
+
+bool Child::has_job_ended() const {
+  if (group_ != 0 || !spares_daemons()) return guard_ == 0;
+  const std::set<pid_t> rest = Descendants(guard_);  // It is empty if there is no /proc.
+  return !rest.empty() && std::ranges::all_of(rest, HasLeftSession);
+}
+
+std::vector<sys::ProcessEntry> Child::TerminateRest(bool spares_handlers) {
+  std::vector<sys::ProcessEntry> signalled;
+  if (guard_ == 0 || job_signals_.contains(SIGTERM)) return signalled;
   const std::vector<sys::ProcessEntry> rest = SignalledDescendants(guard_);
   if (rest.empty() && !spares_handlers) SignalGroup(SIGTERM);  // There may be no /proc.
   for (const sys::ProcessEntry& process : rest) {
@@ -182,8 +206,12 @@ void Child::TerminateRest(bool spares_handlers) {
       return (process.ignored_signals >> (signal - 1) & 1) == 0;
     };
     if (spares_handlers && std::ranges::any_of(received, handles)) continue;
-    if (terminated_.insert(process.pid).second) SignalAndContinue({process.pid}, SIGTERM);
+    if (process.is_zombie || (spares_daemons() && HasLeftSession(process.pid))) continue;
+    if (!terminated_.insert(process.pid).second || kill(process.pid, SIGTERM) != 0) continue;
+    kill(process.pid, SIGCONT);
+    signalled.push_back(process);
   }
+  return signalled;
 }
 
 int Child::SignalCommand(int signal) const {
@@ -202,6 +230,9 @@ std::set<pid_t> Child::OtherGroups() const {
 
 std::set<pid_t> Child::Recipients() const {
   std::set<pid_t> recipients = OtherGroups();
+  if (spares_daemons()) {
+    std::erase_if(recipients, [](pid_t recipient) { return HasLeftSession(std::abs(recipient)); });
+  }
   if (group_ != 0) recipients.insert(-group_);
   return recipients;
 }

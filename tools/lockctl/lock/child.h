@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "protocol/base/system.h"
 #include "tools/lockctl/lock/freezer.h"
 #include "tools/lockctl/lock/guard.h"
 #include "tools/lockctl/lock/signal_witness.h"
@@ -46,8 +47,8 @@ class Child {
   [[nodiscard]] int Signal(int signal);
   // After the command's end, sends TERM to the processes that have not had it yet. With
   // `spares_handlers`, it omits those that have received another terminating signal and do not
-  // ignore it, because they may be cleaning up.
-  void TerminateRest(bool spares_handlers);
+  // ignore it, because they may be cleaning up. Returns the processes that it has signalled.
+  std::vector<sys::ProcessEntry> TerminateRest(bool spares_handlers);
   // The command must be running.
   [[nodiscard]] absl::StatusOr<Freezer> Freeze(BootClock::time_point until) const {
     return Freezer::Freeze(guard_, group_, until);
@@ -59,7 +60,7 @@ class Child {
   // command's end, it reports on the processes that are left in the group.
   [[nodiscard]] int TakeStop() { return std::exchange(stopped_by_, 0); }
 
-  [[nodiscard]] bool has_job_ended() const { return guard_ == 0; }
+  [[nodiscard]] bool has_job_ended() const;
   // Returns true if processes are left, but this process may signal none of them.
   [[nodiscard]] bool HasOnlyOtherUsers() const;
   // Returns the arguments for kill() that reach the whole job.
@@ -82,6 +83,9 @@ class Child {
   Child() = default;
 
   [[nodiscard]] absl::Status AwaitStart();
+  // SIGPIPE only means that a reader has seen enough. If it has ended the command, processes in
+  // other sessions are no part of the job, unless the job gets TERM, INT, QUIT or HUP as well.
+  [[nodiscard]] bool spares_daemons() const;
   [[nodiscard]] std::set<pid_t> OtherGroups() const;
   // Both return errno.
   int SignalCommand(int signal) const;

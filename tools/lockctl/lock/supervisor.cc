@@ -269,11 +269,26 @@ void Supervisor::OnChildChanged() {
 void Supervisor::StartDraining() {
   const BootClock::time_point now = BootClock::now();
   draining_ = Draining{.notice_at = now + kJobNoticeDelay, .term_at = now + kCleanUpTime};
-  child_->TerminateRest(/*spares_handlers=*/true);
+  TerminateRest(/*spares_handlers=*/true);
   if (!first_term_.has_value()) first_term_ = now;  // --kill-after also follows other signals.
   SignalCommand(SIGCONT);  // A signal from the terminal is still pending in stopped processes.
   EnforceDeadlines();
   PollJob();
+}
+
+void Supervisor::TerminateRest(bool spares_handlers) {
+  constexpr size_t kShownMax = 10;  // A long message could block on a pipe.
+  std::vector<std::string> shown;
+  for (const sys::ProcessEntry& process : child_->TerminateRest(spares_handlers)) {
+    if (shown.size() == kShownMax) {
+      shown.emplace_back("and more");
+      break;
+    }
+    shown.push_back(absl::StrCat(process.pid, " (", EscapeName(process.name), ")"));
+  }
+  if (shown.empty()) return;
+  PrintWithoutWaiting(absl::StrCat("sent TERM to the processes that ", lock_.command.front(),
+                                   " has left behind: ", absl::StrJoin(shown, ", ")));
 }
 
 void Supervisor::PollJob() {
@@ -283,7 +298,7 @@ void Supervisor::PollJob() {
     PollJob();
     if (BootClock::now() >= draining_->term_at) {
       draining_->term_at = BootClock::time_point::max();
-      child_->TerminateRest(/*spares_handlers=*/false);
+      TerminateRest(/*spares_handlers=*/false);
     }
     EnforceDeadlines();  // Repeats a KILL that a new process has escaped.
     OnChildChanged();

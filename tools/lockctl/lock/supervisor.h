@@ -86,6 +86,7 @@ class Supervisor {
   void SignalCommand(int signal);
   void WarnOfOtherUser(const std::string& problem);
   void StartDraining();
+  void TerminateRest(bool spares_handlers);
   void PollJob();
   // Returns true if the release of the lock has to wait for a process of the job.
   [[nodiscard]] bool MustWaitForJob();
