@@ -17,7 +17,7 @@ import time
 from pathlib import Path
 
 from forwarder import Forwarder, frames
-from lockctl_runs import LockctlTest, Run, run_side_by_side
+from lockctl_runs import FreezingRelay, LockctlTest, Run, run_side_by_side
 from lockd.core.wire import crc32c
 from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
 
@@ -371,6 +371,24 @@ class LeaseTest(LockctlTest):
             self.ends(123, *words, "--timeout=200ms", says="no leader was reached")
         self.cluster.start(0)
         self.ends(0, "release")
+
+    def test_each_command_outlasts_a_silence_that_its_lease_survives(self) -> None:
+        self.use(Cluster(self, 1, "--segment-bytes=1MiB", "--feature-level-max=3"))  # An unconfirmed lease has its whole TTL.
+        self.acquire("a", file="a")
+        self.acquire("b", file="b")
+        relay = FreezingRelay(self, lambda frame: frame[8] == ATTACH)
+        runs = [self.start("acquire", "c", "--ttl=10m", "--wait=1m", "--lease-file=c", relay.flag)]
+        relay.await_freeze()
+        runs += [self.start("renew", "--lease-file=a"), self.start("release", "--lease-file=b")]
+        time.sleep(7)
+        self.cluster.nodes[0].send_signal(signal.SIGCONT)
+        self.assertEqual([run.process.wait(TIMEOUT) for run in runs], [0, 0, 0], [run.err for run in runs])
+
+    def test_a_renewal_gives_up_after_the_ttl(self) -> None:
+        self.use()
+        self.acquire("a", "--ttl=12s")
+        self.cluster.stop(0)
+        self.start("renew", "--lease-file=lease").exits(123).expect("12s")
 
     def test_a_cluster_may_form_after_the_hello(self):
         other = Cluster(self, 1, "--segment-bytes=1MiB")

@@ -2,13 +2,17 @@
 import concurrent.futures
 import json
 import os
+import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import unittest
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from forwarder import Forwarder, Stream, frames
 from nodes import BIN, TIMEOUT, Cluster, eventually
 
 # A session that survives any delay on a loaded machine.
@@ -72,6 +76,30 @@ class LockctlTest(unittest.TestCase):
 
     def await_waiters(self, count: int) -> None:
         self.assertTrue(eventually(lambda: self.cluster.metric(0, "waiters") == count))
+
+
+class FreezingRelay(Forwarder):
+    """Sends SIGSTOP to the test's node just before it gets the first request that `matches`."""
+
+    def __init__(self, test: LockctlTest, matches: Callable[[bytes], bool]) -> None:
+        self._test, self._matches, self._has_frozen = test, matches, threading.Event()
+        super().__init__(test.cluster.endpoints)
+        test.addCleanup(self.close)
+        self.flag = f"--endpoints={self.address}"
+
+    def await_freeze(self) -> None:
+        self._test.assertTrue(self._has_frozen.wait(TIMEOUT))
+
+    def intercept(self, requests: Stream, replies: Stream) -> tuple[Stream, Stream]:
+        return map(self._inspect, frames(requests)), replies
+
+    def _inspect(self, frame: bytes) -> bytes:
+        if not self._has_frozen.is_set() and self._matches(frame):
+            node = self._test.cluster.nodes[0]
+            node.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, node.pid, os.WSTOPPED)
+            self._has_frozen.set()
+        return frame
 
 
 def run_side_by_side(case: type[unittest.TestCase]) -> None:

@@ -1,6 +1,7 @@
 #include "tools/lockctl/command.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -12,6 +13,13 @@
 
 namespace lockd::lockctl {
 
+ReadOptions LeaseCallOptions(const Arguments& arguments, std::chrono::milliseconds ttl) {
+  constexpr std::chrono::milliseconds kTimeoutMax = std::chrono::minutes(1);
+  ReadOptions options = arguments.read;
+  if (!arguments.has_timeout) options.timeout = std::clamp(ttl, options.timeout, kTimeoutMax);
+  return options;
+}
+
 std::string Command::Complete(const std::optional<std::vector<std::string>>& /*program*/) {
   return "";
 }
@@ -20,7 +28,8 @@ void AddCommonFlags(CLI::App& app, Arguments* arguments, const std::string& json
   cli::AddClientFlags(app, &arguments->client);
   app.add_flag("--json", arguments->json, json_help);
   cli::AddDuration(app, "--timeout", &arguments->read.timeout, {1, kDayMs},
-                   "how long to wait for a reply from the cluster (not for a lock); default 5s")
+                   "how long to wait for a reply from the cluster (not for a lock); default 5s, "
+                   "or up to 1m to renew or release a lease")
       ->each([arguments](const std::string&) { arguments->has_timeout = true; })
       ->group(kConnectionGroup);
 }

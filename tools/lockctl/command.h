@@ -30,6 +30,11 @@ struct Arguments {
   bool json = false;
 };
 
+// Returns the options for renewing or releasing a lease. Without --timeout, the call outlasts an
+// outage that the lease survives, up to a minute.
+[[nodiscard]] ReadOptions LeaseCallOptions(const Arguments& arguments,
+                                           std::chrono::milliseconds ttl);
+
 struct Command {
   virtual ~Command() = default;
   // Adds this command to `lockctl`, and returns the new subcommand. Parsing the command line later

@@ -255,7 +255,7 @@ void AcquireRun::OnTicket(const absl::StatusOr<std::string>& ticket) {
   const auto on_renewed = [this](const absl::StatusOr<BootClock::time_point>& valid_until) {
     OnRenewed(valid_until);
   };
-  RenewLease(client_, lease_, arguments_.read,
+  RenewLease(client_, lease_, LeaseCallOptions(arguments_, lease_.ttl),
              boost::asio::bind_cancellation_slot(cancel_renewal_.slot(), on_renewed));
 }
 

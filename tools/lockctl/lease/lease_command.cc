@@ -114,7 +114,7 @@ int RenewCommand::Run(const Arguments& arguments) const {
   if (!lease.ok()) return ReportUnreadLease(lease.status());
   const auto valid_until =
       Await<absl::StatusOr<BootClock::time_point>>(arguments, [&](Client& client, auto done) {
-        RenewLease(client, *lease, arguments.read, std::move(done));
+        RenewLease(client, *lease, LeaseCallOptions(arguments, lease->ttl), std::move(done));
       });
   if (!valid_until.ok()) return ReportLeaseFailure("renew", *lease, valid_until.status());
   WarnIfLeaseIsExposed(lease_file);
@@ -130,7 +130,8 @@ int ReleaseCommand::Run(const Arguments& arguments) const {
   const absl::StatusOr<LeaseRecord> lease = ReadLeaseFile(lease_file);
   if (!lease.ok()) return ReportUnreadLease(lease.status());
   const auto released = Await<absl::Status>(arguments, [&](Client& client, auto done) {
-    ReleaseLease(client, *lease, LeaseUse::kUsed, arguments.read, std::move(done));
+    ReleaseLease(client, *lease, LeaseUse::kUsed, LeaseCallOptions(arguments, lease->ttl),
+                 std::move(done));
   });
   if (released.ok() || absl::IsNotFound(released)) {
     const absl::Status removed = RemoveLeaseFile(lease_file, *lease);
