@@ -136,6 +136,15 @@ class LockFlagsTest(LockctlTest):
     def test_a_wait_for_a_lock_two_levels_up_is_warned(self) -> None:
         self.assert_nested_wait_is_reported("--permits=1 --of=1", "", "b -- lockctl lock a --permits=1 --of=1")
 
+    def test_a_nested_try_names_the_enclosing_lockctl_before_other_holders(self) -> None:
+        self.hold("a")
+        for outer, inner, text in (("b", "b", "b is held by an enclosing lockctl"),
+                                   ("b", "b --quiet", "b is held by an enclosing lockctl"),
+                                   ("b", "a b", "b is held by an enclosing lockctl"),
+                                   ("b --shared", "a b --shared", "a is held by")):
+            self.start("lock", *outer.split(), *STEADY, "-c", f"lockctl lock {inner} --try -- true").exits(124).expect(text)
+        self.assertEqual(self.start("lock", "b", *STEADY, "-c", "lockctl lock a --try --quiet -- true").exits(124).err, "")
+
     def test_a_nested_wait_that_can_end_is_not_warned(self) -> None:
         permit = ("a", "--permits=1", "--of=2")
         other = self.hold(*permit)

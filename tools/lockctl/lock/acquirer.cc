@@ -255,12 +255,14 @@ void Acquirer::OnTimedOut() {
 }
 
 void Acquirer::GiveUp() {
-  if (lock_.quiet) {
+  // A wait for an enclosing lockctl has been reported even with --quiet, but a try has not.
+  if (lock_.quiet && !(lock_.acquire.wait == kTry && wait_report_.is_locked_around())) {
     Finish(lock_.conflict_exit_status);
     return;
   }
   is_giving_up_ = true;
-  wait_report_.Describe([this](const std::string& name, const std::string& holder) {
+  wait_report_.Describe([this](const std::string& name, const std::string& holder, bool is_nested) {
+    if (lock_.quiet && !is_nested) return Finish(lock_.conflict_exit_status);
     const bool has_several = lock_.claims.size() > 1;
     const std::string names = ShownNames(lock_.claims);
     const std::string reason = absl::StrCat(name, " is ", holder);

@@ -145,13 +145,18 @@ void WaitReport::OnAnswer(const absl::StatusOr<LockRecord>& lock) {
 }
 
 void WaitReport::Describe(Description done) {
-  if (claims_.size() > 1) GoTo(0);
-  DescribeFrom(std::move(done));
+  if (claims_.size() > 1) GoTo(locked_around_.value_or(0));
+  DescribeFrom(std::move(done), /*only_nested=*/at_ > 0);
 }
 
-void WaitReport::DescribeFrom(Description done) {
+void WaitReport::DescribeFrom(Description done, bool only_nested) {
   PeekLock(client_, claims_[at_].name, OptionsOfRead(),
-           [this, done = std::move(done)](const absl::StatusOr<LockRecord>& lock) {
+           [this, only_nested, done = std::move(done)](const absl::StatusOr<LockRecord>& lock) {
+             const bool is_nested = lock.ok() && NestedWaitAt(*lock) != NestedWait::kNone;
+             if (only_nested && !is_nested) {
+               GoTo(0);
+               return DescribeFrom(done);
+             }
              const bool is_blocked = lock.ok() && (!BlockersOf(*lock).empty() || lock->waiters > 0);
              if (lock.ok() && !is_blocked && at_ + 1 < claims_.size()) {
                GoTo(at_ + 1);
@@ -159,7 +164,7 @@ void WaitReport::DescribeFrom(Description done) {
                return;
              }
              if (is_blocked) before_ = std::min(before_.value_or(lock->waiters), lock->waiters);
-             done(ShownName(), is_blocked ? HolderOf(*lock) : "held by another client");
+             done(ShownName(), is_blocked ? HolderOf(*lock) : "held by another client", is_nested);
            });
 }
 

@@ -33,11 +33,15 @@ class WaitReport {
   // Call Begin after sending each acquire request, and End when the wait is over.
   void Begin(SessionId session);
   void End();
+  // Returns true if an enclosing lockctl holds one of the names.
+  [[nodiscard]] bool is_locked_around() const { return locked_around_.has_value(); }
 
   // Describe reads the lock for lockctl's final message. It passes `done` the name that was busy
   // and a text such as "held by web-1:4711 since ...". If the lock cannot be read or is no longer
-  // busy, the text is "held by another client".
-  using Description = std::function<void(const std::string& name, const std::string& holder)>;
+  // busy, the text is "held by another client". A name that an enclosing lockctl blocks comes first,
+  // and has `is_nested`.
+  using Description =
+      std::function<void(const std::string& name, const std::string& holder, bool is_nested)>;
   void Describe(Description done);
 
  private:
@@ -54,7 +58,9 @@ class WaitReport {
   // Returns the escaped name at which the request is waiting.
   [[nodiscard]] std::string ShownName() const;
   void GoTo(size_t claim);
-  void DescribeFrom(Description done);  // Describes the first busy name from `at_` on.
+  // Describes the first busy name from `at_` on. With `only_nested`, it starts again at the first
+  // name unless an enclosing lockctl blocks this one.
+  void DescribeFrom(Description done, bool only_nested = false);
   // Returns true if this request has reserved `lock` and is waiting for another name.
   [[nodiscard]] bool IsReserved(const LockRecord& lock) const;
   [[nodiscard]] std::vector<const HoldRecord*> BlockersOf(const LockRecord& lock) const;
