@@ -41,6 +41,32 @@ class QuotaTest(unittest.TestCase):
         self.assertEqual(cluster.metric(0, "quota_refusals_total"), 4)
         self.assertTrue(eventually(lambda: {line["quota"] for line in cluster.audit("quota")} == {"value_bytes", "locks", "waiters"}))
 
+    def once(self, cluster: SecureCluster, job: str, command: str, who: str = "billing-1") -> int:
+        return cluster.lockctl("once", f"billing/{job}", "--period=p", "--keep=1h", "--", command, who=who).returncode
+
+    def names(self, cluster: SecureCluster) -> list[str]:
+        return [lock["lock_id"].removeprefix("billing/") for lock in json.loads(cluster.ask("list", "--json"))]
+
+    def test_jobs_that_fail_first_need_no_more_locks_than_jobs_that_succeed(self) -> None:
+        # A capital letter is a run of that job that succeeds, and a small letter one that fails.
+        for quota, runs in ((4, "abAB"), (3, "abBA"), (5, "aAbBcdDC")):
+            with self.subTest(runs):
+                cluster = self.limited(f"locks = {quota}")
+                for run in runs:
+                    self.assertEqual(self.once(cluster, run.lower(), "true" if run.isupper() else "false"), run.islower(), run)
+                self.assertEqual(self.names(cluster), [f"{job}/done/p" for job in sorted(set(runs.lower()))])
+
+    def test_a_failure_marker_gives_way_only_to_a_run_of_its_principal_that_needs_the_room(self) -> None:
+        cluster = self.limited("locks = 5")
+        client = cluster.client("billing-1")
+        self.assertEqual([self.once(cluster, "a", "false"), self.once(cluster, "b", "false", "billing-2")], [1, 1])
+        with client.lock("billing/a"), client.lock("billing/a/done/p", shared=True):
+            pass
+        client.lock("billing/a/done/p", at_least=3600).release()  # without the job's lock
+        self.assertEqual(self.once(cluster, "b", "true"), 0)
+        self.assertEqual(self.names(cluster), ["a/done/p", "a/failed/p", "b/done/p", "b/failed/p"])
+        self.assertEqual(self.usage(cluster, "locks")["used"], 3)
+
     def test_a_refused_session_is_not_reported_as_a_missing_leader(self) -> None:
         cluster = self.limited("sessions = 1")
         cluster.client("billing-1").lock("billing/a")

@@ -2,12 +2,15 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/base/reach.h"
+#include "protocol/view/jobs.h"
 #include "server/node/clients/requests/lock_wire.h"
 #include "server/state/command.h"
 
@@ -46,6 +49,47 @@ int64_t TimeLeftMs(const state::LockDatabase& database, SessionId session) {
 // Keeps the pings of waiters at 2,000 a second, for up to 10,000 sessions.
 uint32_t WaiterIntervalMs(uint64_t sessions) {
   return sessions <= 1'000 ? 0 : static_cast<uint32_t>(std::min<uint64_t>(sessions / 2, 5'000));
+}
+
+// Under a quota of locks, the failure marker of a scheduled job only borrows the room of that
+// period's success marker. Returns the command that removes it, if `command` writes the success
+// marker, or probes it and may find the quota full. A client cannot end a delay itself.
+std::optional<state::Unlock> DisplacedFailureMarker(const state::LockDatabase& database,
+                                                    const state::Command& command,
+                                                    const ClientLinks& links,
+                                                    ConnectionId connection) {
+  const auto* const both = std::get_if<state::OpenAndAcquire>(&command);
+  const auto* const acquire =
+      both != nullptr ? &both->acquire : std::get_if<state::Acquire>(&command);
+  if (acquire == nullptr) return std::nullopt;
+  const bool is_probe = acquire->spec.mode == LockMode::kShared;
+  if (!is_probe && acquire->spec.more->at_least_ms == 0) return std::nullopt;
+  const std::optional<MarkerName> done = ParseMarkerName(acquire->name);
+  if (!done || done->is_failure) return std::nullopt;
+
+  const state::LockTable& locks = database.locks();
+  std::string name = absl::StrCat(done->job, "/failed/", done->key);
+  const state::LockSlot failed = locks.Find(name);
+  if (failed == state::kNoRecord || locks.HoldsOf(failed) != 1 ||
+      locks.Find(done->job) == state::kNoRecord)
+    return std::nullopt;
+  const state::HoldRecord& marker = locks.hold(locks[failed].first_hold);
+  const state::HoldExtras& delay = *marker.spec.more;
+  const std::string& principal = links.CallerOf(connection).principal();
+  const bool is_own = *delay.delayed_by == (principal.empty() ? kAnonymous : principal);
+  // `once` sets no lock-delay on a marker. Such a delay would protect other work.
+  if (!is_own || delay.lock_delay_ms > 0) return std::nullopt;
+
+  const uint64_t quota = database.QuotaOf(principal).locks;
+  const state::Usage usage = database.UsageOf(principal);
+  // Each session may have an acquire in flight, as when several jobs are retried together.
+  if (quota == kNoQuota || (is_probe && usage.locks() + usage.sessions <= quota))
+    return std::nullopt;
+  return state::Unlock{
+      .name = std::move(name),
+      .token = marker.token,
+      .by = "lockd",
+      .reason = "a later run of the job takes the room of this marker in quota.locks"};
 }
 
 }  // namespace
@@ -331,6 +375,14 @@ void CommandRequests::Submit(const RequestRef& request, const state::Command& co
                       "this node has too many commands in flight; retry later",
                       context_.options.retry_after_ms);
     return;
+  }
+  if (admission == Admission::kNewWork && context_.database->has_policy()) {
+    if (const auto unlock =
+            DisplacedFailureMarker(*context_.database, command, links_, request.connection)) {
+      group_commit_.Add(*unlock,
+                        kCommandOverheadBytes + unlock->name.size() + unlock->reason.size(),
+                        Nobody{}, kCleanUpBytes);
+    }
   }
   group_commit_.Add(command, bytes, request, clean_up_bytes);
 }
