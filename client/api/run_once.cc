@@ -105,12 +105,16 @@ void MarkFailure(const BlockingSession& session, const internal::Period& period)
 }
 
 PeriodResult RunIfDue(const BlockingSession& session, const AcquireResult& turn,
-                      const internal::Period& period, const PeriodJob& job) {
+                      const internal::Period& period, const PeriodJob& job,
+                      const std::function<bool()>& may_wait) {
   if (turn.status == AcquireStatus::kBusy || turn.status == AcquireStatus::kTimedOut) {
     return {PeriodStatus::kRunsElsewhere, "the job is still running elsewhere"};
   }
   if (!turn.granted()) return PeriodNotStarted(turn.ToStatus());
   AcquireResult probe = session.Acquire(period.marker, internal::Period::kProbe);
+  while (probe.status == AcquireStatus::kUnavailable && turn.lock.held() && may_wait()) {
+    probe = session.Acquire(period.marker, internal::Period::kProbe);
+  }
   if (probe.status == AcquireStatus::kBusy) return {PeriodStatus::kAlreadyDone, "already done"};
   if (!probe.granted()) return PeriodNotStarted(probe.ToStatus());
   session.Release(std::move(probe.lock));
@@ -140,12 +144,16 @@ PeriodResult RunOncePerPeriod(BlockingClient& client, const std::string& name,
   const AcquireOptions acquire{.wait = std::max(options.wait.value_or(period->keep), kTry),
                                .max_hold = options.max_hold,
                                .lock_delay = options.lock_delay};
+  const auto may_wait = [&, start = BootClock::now()] {
+    return !stop.stop_requested() &&
+           std::chrono::ceil<milliseconds>(BootClock::now() - start) < acquire.wait;
+  };
   const internal::WaitResult turn =
       internal::WaitForLock(internal::NewSource(client, options.session),
                             LockRequest::For(name, acquire), {.trusts_endpoints = true}, stop);
   if (!turn.session) return PeriodNotStarted(turn.ToStatus());
   const BlockingSession session = internal::Internals::Blocking(turn.session);
-  PeriodResult result = RunIfDue(session, turn.acquired, *period, job);
+  PeriodResult result = RunIfDue(session, turn.acquired, *period, job, may_wait);
   const bool has_run = result.status == PeriodStatus::kRan ||
                        result.status == PeriodStatus::kFailed ||
                        result.status == PeriodStatus::kUnmarked;

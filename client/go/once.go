@@ -75,7 +75,8 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 	isUnused := true
 	defer func() { lock.unlock(isUnused) }()
 
-	switch err := c.touch(ctx, marker, Shared); {
+	mayWait := func() bool { return !isTry && lock.Err() == nil && c.clock()-start < period.Wait }
+	switch err := c.probe(ctx, marker, mayWait); {
 	case errors.Is(err, ErrBusy):
 		return false, nil
 	case err != nil:
@@ -105,6 +106,17 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 			period.Key, strings.TrimPrefix(err.Error(), "lockd: ")).because(err)
 	}
 	return true, nil
+}
+
+// probe tries the marker in shared mode. During an outage, it keeps trying while mayWait is true.
+func (c *Client) probe(ctx context.Context, marker string, mayWait func() bool) error {
+	for {
+		start := time.Now()
+		err := c.touch(ctx, marker, Shared)
+		if !errors.Is(err, ErrUnavailable) || time.Since(start) < c.config.Timeout || !mayWait() { // A quota fails sooner.
+			return err
+		}
+	}
 }
 
 // mark writes the marker. During an outage, it keeps trying for as long as the lock is held.

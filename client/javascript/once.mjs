@@ -40,6 +40,21 @@ async function touch(client, name, options) {
 }
 
 /**
+ * Probes the marker. During an outage, it keeps trying for as long as the caller may wait.
+ * @type {(client: Client, marker: string, signal: AbortSignal | undefined, mayWait: () => boolean) => Promise<boolean>}
+ */
+async function isDue(client, marker, signal, mayWait) {
+  for (;;) {
+    try {
+      // A node that is too old to write the marker refuses atLeastMs here, before the job runs.
+      return await touch(client, marker, {mode: "shared", atLeastMs: 0, maxHoldMs: PROBE_MS, signal});
+    } catch (/** @type {any} */ error) {
+      if (error?.code !== "unavailable" || !mayWait()) throw error;
+    }
+  }
+}
+
+/**
  * Writes the marker. During an outage, it keeps trying for as long as the lock is held.
  * @type {(client: Client, lock: Lock, marker: string, keep: number) => Promise<boolean>}
  */
@@ -75,8 +90,7 @@ export async function once(client, name, job, options) {
   let hasStarted = false;
   const runUnlessDone = async (/** @type {Lock} */ lock) => {
     unusedLocks.add(lock);
-    // A node that is too old to write the marker refuses atLeastMs here, before the job runs.
-    if (!await touch(client, marker, {mode: "shared", atLeastMs: 0, maxHoldMs: PROBE_MS, signal: options.signal})) return false;
+    if (!await isDue(client, marker, options.signal, () => lock.held() && elapsed() < (waitMs ?? keep))) return false;
     if (age + elapsed() >= keep) {
       throw failure("too_late", `the job did not run, because the marker ${marker} may have expired; raise keepMs`);
     }

@@ -52,6 +52,14 @@ class Package(SharedClusterTest):
         self.assertRegex(self.node("guide.mjs"), r"^(page \d with token \d+\n){2}locked with token \d+\nthe leader is host-a:8080\n$")
         self.assertEqual(self.leader.holders("prices"), [])
 
+    def test_once_repeats_an_unanswered_probe_unless_its_wait_is_over(self) -> None:
+        self.run_program("""
+            const tryLock = client.tryLock.bind(client), options = {period: "p", keepMs: 600_000};
+            let outages = 2;
+            client.tryLock = (...words) => outages-- > 0 ? Promise.reject({code: "unavailable"}) : tryLock(...words);
+            await assert.rejects(client.once(name, () => {}, {...options, waitMs: 0}), {code: "unavailable"});
+            assert.equal(await client.once(name, () => {}, options), true);""")
+
     def test_the_tarball_has_only_the_package_and_its_readme_runs(self) -> None:
         [tarball] = PROJECT.glob("*.tgz")
         with tarfile.open(tarball) as archive:

@@ -65,6 +65,9 @@ class Replica:
         self._test.assertEqual(self.read(), word, self._process.args)
         return self
 
+    def send_signal(self, number: int) -> None:
+        os.killpg(self._process.pid, number)
+
     def kill(self):
         if self._process.returncode is None:
             os.killpg(self._process.pid, signal.SIGKILL)

@@ -57,7 +57,7 @@ class Results(unittest.TestCase):
                 step = str(case)[:100]
                 self.run_case(*case)
             for step in (self.keys, self.early_call, self.late_call, self.skip_after_crash, self.crash, self.outage,
-                         self.end_in_outage, self.death_during_wait):
+                         self.probe_in_outage, self.end_in_outage, self.death_during_wait):
                 step()
         except AssertionError as error:
             error.add_note(f"in {language}: {step}")
@@ -188,6 +188,20 @@ class Results(unittest.TestCase):
         victim.send("ok").expect("unmarked")
         self.replica.expect("start").send("ok").expect("ran")
         self.replica.fire("lost").expect("start").send("ok").expect("ran")
+
+    def probe_in_outage(self) -> None:
+        """An outage begins just after the grant, and outlasts each client's timeout, but not the lock."""
+        replica = Replica(self, self.cluster, self.language, ttl=300_000)
+        with self.client.lock("job"):
+            replica.fire("probed")
+            self.assertTrue(eventually(lambda: self.client.get("job").waiters))
+            replica.send_signal(signal.SIGSTOP)
+        self.assertFalse(self.client.get("job").waiters)
+        self.cluster.nodes[0].send_signal(signal.SIGSTOP)
+        replica.send_signal(signal.SIGCONT)
+        time.sleep(13)
+        self.cluster.nodes[0].send_signal(signal.SIGCONT)
+        replica.expect("start").send("ok").expect("ran")
 
     def end_in_outage(self):
         """The job ends during an outage that outlasts each client's timeout, but not the lock."""

@@ -1,11 +1,21 @@
 """What only lockctl once has: flags, signals and exit statuses. tests/once has the rules of all interfaces."""
 import signal
 import time
+from collections.abc import Callable
 
-from lockctl_runs import HOLD, STEADY, LockctlTest, run_side_by_side
+from lockctl_runs import HOLD, STEADY, FreezingRelay, LockctlTest, Run, run_side_by_side
 from nodes import SecureCluster, free_address
 
 ONCE = ("once", "job", "--period=p", "--keep=1h", *STEADY)
+RELEASE = 33  # an opcode
+
+
+def is_probe(frame: bytes) -> bool:
+    return b"job/done/p" in frame
+
+
+def is_release(frame: bytes) -> bool:
+    return frame[8] == RELEASE
 
 
 class OnceTest(LockctlTest):
@@ -69,6 +79,39 @@ class OnceTest(LockctlTest):
         job = self.start(*ONCE[:4], "--ttl=10m", "--timeout=2s", *HOLD).expect("up\n")
         self.cluster.nodes[0].send_signal(signal.SIGSTOP)
         job.exits(122)
+
+    def start_into_silence(self, at: Callable[[bytes], bool], *flags: str) -> Run:
+        relay = FreezingRelay(self, at)
+        job = self.start(*ONCE[:4], relay.flag, *flags, "-c", "echo ran; sleep 0.2")
+        relay.await_freeze()
+        return job
+
+    def assert_runs_after_silence(self, at: Callable[[bytes], bool], seconds: float) -> None:
+        job = self.start_into_silence(at)
+        time.sleep(seconds)
+        self.assertEqual(job.out, "")
+        self.cluster.nodes[0].send_signal(signal.SIGCONT)
+        self.assertEqual(job.exits(0).out, "ran\n")
+        self.assertEqual([lock["lock_id"] for lock in self.read("list")], ["job/done/p"])
+
+    def test_the_wait_continues_after_silence_at_the_probe(self) -> None:
+        self.assert_runs_after_silence(is_probe, 6.5)
+
+    def test_the_wait_continues_after_silence_at_the_release_of_the_probe(self) -> None:
+        self.assert_runs_after_silence(is_release, 6.5)
+
+    def test_the_wait_continues_if_the_session_is_lost_at_the_probe(self) -> None:
+        self.assert_runs_after_silence(is_probe, 11)
+
+    def test_silence_at_the_probe_ends_with_the_wait(self) -> None:
+        self.assertEqual(self.start_into_silence(is_probe, "--wait=12s", "-E0").exits(123).out, "")
+
+    def test_no_job_starts_after_its_time_for_term_under_max_hold(self) -> None:
+        job = self.start_into_silence(is_probe, *STEADY, "--max-hold=20s", "--kill-after=19s")
+        time.sleep(1)
+        self.cluster.nodes[0].send_signal(signal.SIGCONT)
+        job.exits(122).expect("before the command was started")
+        self.assertEqual(self.failure_markers(), [])
 
     def test_a_silent_cluster_is_no_conflict(self):
         self.hold("job")

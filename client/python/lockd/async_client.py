@@ -89,8 +89,10 @@ class AsyncClient(BaseClient):
 
     async def _run_if_due(self, due: Period, lock: AsyncLock, job: Callable[[AsyncLock, str], Awaitable[object]]) -> bool:
         try:
-            async with self.lock(due.marker, wait=0, shared=True):
-                pass
+            while True:
+                with due.probing(lock, self._config.timeout):
+                    async with self.lock(due.marker, wait=0, shared=True):
+                        break
         except TimedOut:
             return False
         due.check_start(lock)

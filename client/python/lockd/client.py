@@ -120,7 +120,10 @@ class Client(BaseClient):
 
     def _run_if_due(self, due: Period, lock: Lock, job: Callable[[Lock, str], object]) -> bool:
         try:
-            self._touch(due.marker, shared=True)
+            while True:
+                with due.probing(lock, self._config.timeout):
+                    self._touch(due.marker, shared=True)
+                    break
         except TimedOut:
             return False
         due.check_start(lock)

@@ -48,6 +48,17 @@ class Period:
         self.failure_marker = self.failure_reserve + b"/" + arguments.name_bytes(key)
         self.length = max(length, self.keep * 1000 // _KEEP_PERIODS / 1000) if every is None else length
         self._deadline = start + self.keep
+        self._waits_until = clock.now() + arguments.time_limit("wait", self.wait)
+
+    @contextlib.contextmanager
+    def probing(self, lock: BaseLock, timeout: float) -> Iterator[None]:
+        """Surrounds one probe of the marker, and suppresses its error if it should be repeated after an outage."""
+        start = clock.now()
+        try:
+            yield
+        except Unavailable:
+            if not (lock.held and start + timeout / 2 <= clock.now() < self._waits_until):  # A quota fails at once.
+                raise
 
     def check_start(self, lock: BaseLock) -> None:
         """Raises unless the absence of the marker proves that the job is due."""

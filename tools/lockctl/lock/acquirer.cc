@@ -60,6 +60,12 @@ void Acquirer::Start() {
   Wait();
 }
 
+void Acquirer::Resume(Hold hold) {
+  hold_ = std::move(hold);
+  MakeSource();
+  After(kRetryPauseMin, &Acquirer::FinishWhenHealthy);
+}
+
 std::optional<int> Acquirer::Cancel(int signal) {
   if (is_giving_up_) return lock_.conflict_exit_status;
   if (!hold_.session && !has_requested_early_) return kExitSignalBase + signal;
@@ -227,10 +233,8 @@ void Acquirer::TryAgainLater() {
 // A grant can arrive after a long silence, for example when this process has been paused. If the
 // command started before the next reply has renewed the session, it would get TERM at once.
 void Acquirer::FinishWhenHealthy() {
-  const SessionValidity session = hold_.validity();
-  const bool is_lost = hold_.session.state() == SessionState::kLost;
-  if (!is_lost &&
-      BootClock::now() >= ComputeStopTimes(session.last_answer, session.safe_until).term) {
+  const bool is_lost = hold_.is_session_lost();
+  if (!is_lost && hold_.is_term_due()) {
     After(kHealthPollInterval, &Acquirer::FinishWhenHealthy);
   } else if (is_lost && OnSetback(absl::AbortedError("the session was lost"))) {
     Wait();

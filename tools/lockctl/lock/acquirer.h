@@ -37,6 +37,11 @@ class Acquirer {
 
   // May be called again after `done` has run.
   void Start();
+  // Continues the wait for a `hold` that an outage has kept from being used. `done` runs again when
+  // the hold is healthy, or after a new wait if its session is lost.
+  void Resume(Hold hold);
+  // Returns true if --wait is not over. `done` must have run with a lock.
+  [[nodiscard]] bool has_time_left() const { return TimeLeft() != kTry; }
   // Gives up because of a signal. Returns an exit status if lockctl should exit at once. Otherwise
   // `done` runs when the request has been withdrawn.
   [[nodiscard]] std::optional<int> Cancel(int signal);

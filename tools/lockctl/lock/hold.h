@@ -9,6 +9,7 @@
 #include <lockd/boot_clock.h>
 #include <lockd/distributed_lock.h>
 #include <lockd/session.h>
+#include "tools/lockctl/lock/stop_times.h"
 
 namespace lockd::lockctl {
 
@@ -21,6 +22,12 @@ struct Hold {
   }
   [[nodiscard]] bool is_safe() const {
     return lock.held() && BootClock::now() < validity().safe_until;
+  }
+  [[nodiscard]] bool is_session_lost() const { return session.state() == SessionState::kLost; }
+  // Returns true if the cluster has been silent for so long that a command would get TERM.
+  [[nodiscard]] bool is_term_due() const {
+    const SessionValidity times = validity();
+    return BootClock::now() >= ComputeStopTimes(times.last_answer, times.safe_until).term;
   }
 
   Session session;                   // Empty if the cluster was not reached.

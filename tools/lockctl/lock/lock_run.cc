@@ -35,6 +35,7 @@
 #include "tools/lockctl/lock/releaser.h"
 #include "tools/lockctl/lock/signals.h"
 #include "tools/lockctl/lock/stop_advice.h"
+#include "tools/lockctl/lock/stop_times.h"
 #include "tools/lockctl/lock/supervisor.h"
 
 namespace lockd::lockctl {
@@ -88,6 +89,7 @@ class LockRun {
   void OnSignal(int signal);
   void OnThawed();
   void Acquire();
+  void ResumeWait();
   void OnAcquired(Hold hold, std::optional<int> failure);
   void OnProbed(AcquireResult probe);
   void StartCommand();
@@ -195,6 +197,11 @@ void LockRun::Acquire() {
   acquirer_.Start();
 }
 
+void LockRun::ResumeWait() {
+  phase_ = Phase::kAcquiring;
+  acquirer_.Resume(std::exchange(hold_, {}));
+}
+
 void LockRun::OnAcquired(Hold hold, std::optional<int> failure) {
   hold_ = std::move(hold);
   if (failure.has_value()) {
@@ -214,7 +221,11 @@ void LockRun::OnAcquired(Hold hold, std::optional<int> failure) {
 void LockRun::OnProbed(AcquireResult probe) {
   if (phase_ != Phase::kProbing) return;  // A signal has ended the run.
   const internal::Period& period = *lock_.period;
-  if (probe.status == AcquireStatus::kBusy) {
+  const bool is_outage =
+      probe.status == AcquireStatus::kUnavailable || probe.status == AcquireStatus::kSessionLost;
+  if (is_outage && acquirer_.has_time_left()) {
+    ResumeWait();
+  } else if (probe.status == AcquireStatus::kBusy) {
     if (ReportsProgress(arguments_, lock_)) {
       PrintMessage(absl::StrCat("period ", EscapeName(period.key), " is already done"));
     }
@@ -231,6 +242,7 @@ void LockRun::OnProbed(AcquireResult probe) {
   } else {
     probe.lock.ReleaseUnused([this](ReleaseStatus) {
       if (phase_ != Phase::kProbing) return;
+      if (hold_.is_session_lost() && acquirer_.has_time_left()) return ResumeWait();
       phase_ = Phase::kGranted;
       StartCommand();
     });
@@ -239,9 +251,15 @@ void LockRun::OnProbed(AcquireResult probe) {
 
 void LockRun::StartCommand() {
   if (job_.is_suspended()) return;
-  if (!hold_.is_safe()) {
+  if (!hold_.is_session_lost() && hold_.is_term_due()) return ResumeWait();
+  const std::chrono::milliseconds max_hold = lock_.acquire.max_hold;
+  const bool is_used_up =
+      lock_.kill_after.count() > 0 && FitsInMaxHold(lock_.kill_after, max_hold) &&
+      BootClock::now() + lock_.kill_after + KillMargin(max_hold) >= hold_.granted_at + max_hold;
+  if (!hold_.is_safe() || is_used_up) {
     PrintMessage(absl::StrCat("lost ", ShownNames(lock_.claims), " (token ", hold_.lock.token(),
-                              ") before the command was started"));
+                              ") before the command was started",
+                              is_used_up ? ": too little of --max-hold was left" : ""));
     OnLost({}, Releaser::Mode::kUnused);
     return;
   }

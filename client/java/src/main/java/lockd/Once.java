@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
+import java.util.function.BooleanSupplier;
 
 /**
  * The period of a scheduled job, for {@link LockdClient#once}. It is immutable, and can be used many times. The methods
@@ -113,10 +114,11 @@ public final class Once {
     LockRequest probe = LockRequest.shared(marker);
 
     Thread.sleep(Math.max(0, -ageAt(nowMs)));
-    Hold hold = acquirer.interruptibly(request, Clock.nanos(wait != null ? wait : keep));
+    long waitNanos = Clock.nanos(wait != null ? wait : keep);
+    Hold hold = acquirer.interruptibly(request, waitNanos);
     boolean hasStarted = false;
     try {
-      if (!touch(acquirer, probe, 0)) return false;
+      if (!isDue(acquirer, settings, probe, () -> hold.isHeld() && clock.now() - start < waitNanos)) return false;
       if (Thread.interrupted()) throw new InterruptedException();
       if (clock.now() >= deadline) {
         throw new TooLateException("the job did not run, because the marker '" + marker
@@ -140,6 +142,21 @@ public final class Once {
         release(hold);
       } else {
         hold.closeUnused();
+      }
+    }
+  }
+
+  /** Probes the marker. During an outage, keeps trying for as long as the caller may wait. */
+  private static boolean isDue(Acquirer acquirer, Settings settings, LockRequest probe, BooleanSupplier mayWait)
+      throws InterruptedException {
+    while (true) {
+      long start = settings.clock().now();
+      try {
+        return touch(acquirer, probe, 0);
+      } catch (LockdException e) {
+        boolean isOutage = settings.clock().now() - start >= settings.timeout() / 2; // A quota fails at once.
+        if (e.reason() != LockdException.Reason.UNAVAILABLE || !isOutage || !mayWait.getAsBoolean()) throw e;
+        if (Thread.interrupted()) throw new InterruptedException();
       }
     }
   }
