@@ -106,19 +106,23 @@ func (c *Config) completeEndpoints() error {
 			texts = []string{"127.0.0.1"}
 		}
 	}
-	if len(texts) == 0 {
-		return fail(ErrInvalid, "Config.Endpoints must not be empty: give the address of at least one node")
-	}
 	if strings.Contains(strings.Join(texts, ","), "@") { // A password can contain commas.
 		return fail(ErrInvalid, "an endpoint cannot contain a user name or password; use a token file or a certificate")
 	}
 	c.Endpoints = nil
 	for _, text := range texts {
+		if portPattern.MatchString(text) {
+			c.warn("skipping the endpoint %s, which is a port without a host; write HOST:%s", text, text)
+			continue
+		}
 		address := parseAddress(text)
 		if address == "" {
 			return fail(ErrInvalid, "the endpoint %q is not an address such as node-a:7420 or [::1]:7420", text)
 		}
 		c.Endpoints = appendNew(c.Endpoints, address)
+	}
+	if len(c.Endpoints) == 0 {
+		return fail(ErrInvalid, "Config.Endpoints must not be empty: give the address of at least one node")
 	}
 	return nil
 }
@@ -131,6 +135,7 @@ func entries(list string) (texts []string) {
 	return texts
 }
 
+var portPattern = regexp.MustCompile(`^[1-9][0-9]{0,4}$`)
 var addressPattern = regexp.MustCompile(`^(?:\[([\w.:%-]+)\]|([\w.-]+))(?::([0-9]{1,5}))?$`)
 
 // parseAddress returns host:port, or "" if text is not an address.

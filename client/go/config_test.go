@@ -38,7 +38,7 @@ func TestInvalidConfigs(t *testing.T) {
 func TestEndpointsFollowTheCommonGrammar(t *testing.T) {
 	table, err := os.ReadFile("../../tests/testdata/setting_cases.txt")
 	expect(t, err)
-	cases := regexp.MustCompile(`(?m)^(?:endpoints|addresses) \| "(.*)" \| (.*)$`).FindAllStringSubmatch(string(table), -1)
+	cases := regexp.MustCompile(`(?m)^(?:endpoints|addresses|ports) \| "(.*)" \| (.*)$`).FindAllStringSubmatch(string(table), -1)
 	if len(cases) == 0 {
 		t.Fatal("the table has no cases")
 	}

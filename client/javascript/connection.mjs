@@ -31,9 +31,9 @@ export function parseEndpoints(given) {
 
 /**
  * Fills in the variables. An address with the default client port stands for the usual API port of that host.
- * @type {(options: ClientOptions) => ClientOptions}
+ * @type {(options: ClientOptions, log: (message: string) => void) => ClientOptions}
  */
-function withVariables(options) {
+function withVariables(options, log) {
   const variable = (/** @type {string} */ name) => process.env[`LOCKD_${name}`] || undefined, all = {...options};
   if (!all.tls && !all.dispatcher) {
     all.caFile ??= variable("AUTHORITY");
@@ -41,7 +41,10 @@ function withVariables(options) {
   }
   if (!all.accessToken) all.tokenFile ??= variable("TOKEN_FILE");
   const scheme = all.caFile || all.certFile || all.tls || all.dispatcher || all.tokenFile || all.accessToken ? "https" : "http";
-  all.endpoints = entries(variable("ENDPOINTS")).map((entry) => entry.replace(/^([\w.-]+|\[.+\])(:7420)?$/, `${scheme}://$1:7423`));
+  const listed = entries(variable("ENDPOINTS")), ports = listed.filter((entry) => /^[1-9]\d{0,4}$/.test(entry));
+  for (const port of ports) log(`skipping the entry ${port} of LOCKD_ENDPOINTS, which is a port without a host`);
+  all.endpoints = listed.filter((entry) => !ports.includes(entry))
+    .map((entry) => entry.replace(/^([\w.-]+|\[.+\])(:7420)?$/, `${scheme}://$1:7423`));
   return all;
 }
 
@@ -158,7 +161,7 @@ class Credentials {
 /** @type {(given: ClientOptions, log: (message: string) => void) => Pick<Cluster, "endpoints" | "init" | "send">} */
 export function connection(given, log) {
   // The variables describe one cluster, so its credentials must not go to other endpoints.
-  const options = given.endpoints === undefined ? withVariables(given) : given, endpoints = parseEndpoints(options.endpoints);
+  const options = given.endpoints === undefined ? withVariables(given, log) : given, endpoints = parseEndpoints(options.endpoints);
   const {caFile, certFile, keyFile, tls, tokenFile, accessToken, dispatcher} = options;
   for (const [name, path] of Object.entries({caFile, certFile, keyFile, tokenFile})) {
     check(typeof (path ?? "") === "string" && !path?.includes("-----BEGIN"), `${name} must be a path; pass contents in tls or accessToken`);

@@ -445,7 +445,7 @@ function parseEndpoints(given) {
   check(wrong === void 0, `endpoints or LOCKD_ENDPOINTS must be URLs of the HTTP API, such as http://node1:7423, not "${wrong}"`);
   return urls;
 }
-function withVariables(options) {
+function withVariables(options, log) {
   const variable = (name) => process.env[`LOCKD_${name}`] || void 0, all = { ...options };
   if (!all.tls && !all.dispatcher) {
     all.caFile ??= variable("AUTHORITY");
@@ -453,7 +453,9 @@ function withVariables(options) {
   }
   if (!all.accessToken) all.tokenFile ??= variable("TOKEN_FILE");
   const scheme = all.caFile || all.certFile || all.tls || all.dispatcher || all.tokenFile || all.accessToken ? "https" : "http";
-  all.endpoints = entries(variable("ENDPOINTS")).map((entry) => entry.replace(/^([\w.-]+|\[.+\])(:7420)?$/, `${scheme}://$1:7423`));
+  const listed = entries(variable("ENDPOINTS")), ports = listed.filter((entry) => /^[1-9]\d{0,4}$/.test(entry));
+  for (const port of ports) log(`skipping the entry ${port} of LOCKD_ENDPOINTS, which is a port without a host`);
+  all.endpoints = listed.filter((entry) => !ports.includes(entry)).map((entry) => entry.replace(/^([\w.-]+|\[.+\])(:7420)?$/, `${scheme}://$1:7423`));
   return all;
 }
 function readText(path) {
@@ -549,7 +551,7 @@ var Credentials = class {
   }
 };
 function connection(given, log) {
-  const options = given.endpoints === void 0 ? withVariables(given) : given, endpoints = parseEndpoints(options.endpoints);
+  const options = given.endpoints === void 0 ? withVariables(given, log) : given, endpoints = parseEndpoints(options.endpoints);
   const { caFile, certFile, keyFile, tls, tokenFile, accessToken, dispatcher } = options;
   for (const [name, path] of Object.entries({ caFile, certFile, keyFile, tokenFile })) {
     check(typeof (path ?? "") === "string" && !path?.includes("-----BEGIN"), `${name} must be a path; pass contents in tls or accessToken`);
@@ -597,6 +599,15 @@ async function touch(client, name, options) {
   });
   return lock !== null;
 }
+async function isDue(client, marker, signal, mayWait) {
+  for (; ; ) {
+    try {
+      return await touch(client, marker, { mode: "shared", atLeastMs: 0, maxHoldMs: PROBE_MS, signal });
+    } catch (error) {
+      if (error?.code !== "unavailable" || !mayWait()) throw error;
+    }
+  }
+}
 async function mark(client, lock, marker, keep) {
   const write = () => touch(client, marker, { atLeastMs: keep, waitMs: STALE_PROBE_MS });
   while (lock.held()) {
@@ -620,7 +631,7 @@ async function once(client, name, job, options) {
   let hasStarted = false;
   const runUnlessDone = async (lock) => {
     unusedLocks.add(lock);
-    if (!await touch(client, marker, { mode: "shared", atLeastMs: 0, maxHoldMs: PROBE_MS, signal: options.signal })) return false;
+    if (!await isDue(client, marker, options.signal, () => lock.held() && elapsed() < (waitMs ?? keep))) return false;
     if (age + elapsed() >= keep) {
       throw failure("too_late", `the job did not run, because the marker ${marker} may have expired; raise keepMs`);
     }

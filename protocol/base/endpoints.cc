@@ -27,8 +27,11 @@ absl::StatusOr<HostPort> ParseEndpoint(absl::string_view text) {
   if (absl::Status status = CheckNoPassword(text); !status.ok()) return status;
   absl::StatusOr<HostPort> address = ParseHostPort(text);
   if (address.ok()) return address;
+  // The resolver would read the 7430 of "node-a:7420,7430" as the address 0.0.29.6.
+  const bool is_port = text.size() <= 5 && !absl::StartsWith(text, "0") &&
+                       text.find_first_not_of("0123456789") == absl::string_view::npos;
   address = ParseHostPort(absl::StrCat(text, ":7420"));
-  if (address.ok() && IsHost(address->host)) return address;
+  if (address.ok() && IsHost(address->host) && !is_port) return address;
   return absl::InvalidArgumentError(
       absl::StrCat("\"", EscapeName(text),
                    "\" is not the address of a node, such as node-a, node-a:7420 or [::1]:7420"));

@@ -45,6 +45,16 @@ class Package(SharedClusterTest):
               }}
             }}""")
 
+    def test_a_port_without_a_host_is_skipped_with_a_warning(self) -> None:
+        self.node("--input-type=module", "-e", f"""
+            import {{connection}} from "./node_modules/lockd-client/connection.mjs"; import assert from "node:assert/strict";
+            for (const [text, result] of {json.dumps(list(setting_cases("ports")))}) {{
+              process.env.LOCKD_ENDPOINTS = text;
+              const log = [];
+              assert.equal(connection({{}}, (line) => log.push(line)).endpoints.join(), `http://${{result.replace(7420, 7423)}}`);
+              assert.match(log[0], /a port without a host/);
+            }}""")
+
     def test_the_guide_compiles_strictly_and_runs(self):
         (PROJECT / "guide.mts").write_text("".join(self.guide()[:-1]) + "// @ts-expect-error\n() => client.lock('x', {wait: 5});")
         self.node(MODULES / "typescript/bin/tsc", "--strict", "--target", "es2022", "--module", "node16", "--types", "node",

@@ -231,7 +231,9 @@ def variables_page() -> str:
                 "`m`, `h` or `d` (24 hours): `500ms`, `1.5h`, `31d`. Units can be combined, largest first, as in `1h30m`. "
                 "Fractions of a millisecond are rounded up. `lockctl --wait` and `LOCKD_CONNECT_TIMEOUT` also take plain "
                 "seconds.",
-                "In every client, an endpoint is `HOST` or `HOST:PORT`, and the default port is 7420. An IPv6 address needs "
+                "In every client, an endpoint is `HOST` or `HOST:PORT`, and the default port is 7420. "
+                "A port without a host is refused in C++, C and the programs, and skipped with a warning elsewhere. "
+                "An IPv6 address needs "
                 "brackets. Commas separate endpoints, and spaces and empty entries are ignored: "
                 "`node-a, node-b:7430, [::1]`. If `LOCKD_ENDPOINTS` has no entry, it counts as unset. The Node.js client "
                 "takes [URLs](../javascript.md#tls-and-variables), such as `http://node-a:7423`. A node's own addresses always need a port.")

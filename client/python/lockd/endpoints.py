@@ -1,5 +1,6 @@
 """Addresses of nodes: `node-a:7420,node-b,[::1]:7430`."""
 import ipaddress
+import logging
 import os
 import re
 from collections.abc import Iterable
@@ -7,6 +8,7 @@ from typing import NamedTuple
 
 DEFAULT_PORT = 7420
 _ADDRESS = re.compile(r"(?:\[(?P<bracketed>[\w.:%-]+)\]|(?P<host>[\w.-]+))(?::(?P<port>[0-9]{1,5}))?")
+_PORT = re.compile(r"[1-9][0-9]{0,4}")
 
 
 class Endpoint(NamedTuple):
@@ -29,7 +31,11 @@ def parse_endpoints(given: str | Iterable[str] | None) -> list[Endpoint]:
         raise ValueError("an endpoint cannot contain a user name or password; use a token file or a certificate")
     if texts is None or not all(isinstance(text, str) for text in texts):
         raise TypeError(f"endpoints must be a string such as 'node-a:7420,node-b:7420' or a list of strings, not {given!r}")
-    if not (entries := _entries(",".join(texts))):
+    entries = _entries(",".join(texts))
+    for port in list(filter(_PORT.fullmatch, entries)):
+        logging.getLogger("lockd").warning("skipping the endpoint %s, which is a port without a host; write HOST:%s", port, port)
+        entries.remove(port)
+    if not entries:
         raise ValueError("endpoints must not be empty: give the address of at least one node")
     return [_parse(entry) for entry in entries]
 

@@ -51,6 +51,11 @@ class EndpointsTest(unittest.TestCase):
                     else:
                         self.assertEqual(",".join(map(str, parse_endpoints(given))), result)
 
+    def test_skips_a_port_without_a_host(self) -> None:
+        for text, result in setting_cases("ports"):
+            with self.assertLogs("lockd", "WARNING"):
+                self.assertEqual(",".join(map(str, parse_endpoints(text))), result)
+
     def test_refuses_what_cannot_be_looked_up(self) -> None:
         for given in ([], "a..b:1", ".a", "a" * 64, "a\0b", "[a\0b]", "[::1::]"):
             with self.subTest(given), self.assertRaisesRegex(ValueError, "address of"):

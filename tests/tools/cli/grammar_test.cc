@@ -48,6 +48,12 @@ TEST(CommonGrammar, OfEndpoints) {
   }
 }
 
+TEST(CommonGrammar, RefusesAPortWithoutAHost) {
+  for (const auto& [text, result] : testing::SettingCases({"ports"})) {
+    EXPECT_EQ(LockctlEndpoints("--endpoints", text), "refused") << text;
+  }
+}
+
 TEST(CommonGrammar, OfDurationsInLockctl) {
   for (const auto& [text, result] : testing::SettingCases({"duration", "seconds"})) {
     const auto parsed = ParseLockctl("--wait", text);

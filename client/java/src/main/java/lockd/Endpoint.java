@@ -28,6 +28,10 @@ record Endpoint(String host, int port) {
     List<Endpoint> parsed = new ArrayList<>();
     for (String entry : list.split(",")) {
       if (entry.isBlank()) continue;
+      if (entry.strip().matches("[1-9]\\d{0,4}")) {
+        Threads.warn("skipping the endpoint '" + entry + "', which is a port without a host; write HOST:PORT", null);
+        continue;
+      }
       Endpoint endpoint = parse(entry);
       if (endpoint == null) {
         throw new IllegalArgumentException(

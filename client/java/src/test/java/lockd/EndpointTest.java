@@ -16,7 +16,7 @@ public class EndpointTest {
   @Test
   public void followsTheCommonGrammar() throws IOException {
     List<String[]> cases = Files.readAllLines(Path.of("../../tests/testdata/setting_cases.txt")).stream()
-        .map(line -> line.split(" \\| ")).filter(row -> row[0].matches("endpoints|addresses")).toList();
+        .map(line -> line.split(" \\| ")).filter(row -> row[0].matches("endpoints|addresses|ports")).toList();
     assertFalse(cases.isEmpty());
     for (String[] row : cases) assertEquals(row[1], row[2], parse(row[1].substring(1, row[1].length() - 1)));
   }
