@@ -281,7 +281,9 @@ func (c *Client) announce(err error) {
 func (c *Client) setLink(l *link) {
 	if old := c.link; old != nil {
 		close(old.closed)
-		go old.socket.Close() // It waits for the goroutines that use the socket.
+		if c.finder.kept[old.hello.NodeId] != old {
+			go old.socket.Close() // It waits for the goroutines that use the socket.
+		}
 	}
 	c.link = l
 	if c.session != nil {
@@ -290,6 +292,7 @@ func (c *Client) setLink(l *link) {
 	if l != nil {
 		l.wake, l.closed = make(chan struct{}, 1), make(chan struct{})
 		l.pending, l.heardAt = map[uint32]request{}, time.Now()
+		l.writer.Add(1)
 		go c.readLoop(l)
 		go c.writeLoop(l)
 	}
@@ -304,6 +307,15 @@ func (c *Client) disconnect(l *link, reason, hint string) {
 	}
 }
 
+// onLeaderLost is like disconnect, but the search may keep the connection. Only the link's readLoop
+// may call it, because a poll will read next.
+func (c *Client) onLeaderLost(l *link, reason, hint string) {
+	c.finder.onLost(l, reason, hint, c.clock())
+	c.finder.takeBack(l, c.clock())
+	c.setLink(nil)
+	notify(c.wake)
+}
+
 func (c *Client) onFrame(l *link, f frame) {
 	if f.id != 0 {
 		c.onReply(l, f)
@@ -313,7 +325,7 @@ func (c *Client) onFrame(l *link, f frame) {
 	case *pb.Reason:
 		c.disconnect(l, string(m.Message), l.leader)
 	case *pb.NotLeader:
-		c.disconnect(l, "the node is no longer the leader", addressOf(m.Leader))
+		c.onLeaderLost(l, "the node is no longer the leader", addressOf(m.Leader))
 	case interface{ GetSessionId() uint64 }:
 		if s := c.session; s != nil && s.id != 0 && s.id == m.GetSessionId() {
 			s.onPush(f.message)
@@ -334,6 +346,10 @@ func (c *Client) onReply(l *link, f frame) {
 		return
 	}
 	refusal, _ := f.message.(*pb.Error)
+	if code := refusal.GetCode(); code == pb.ErrorCode_ERROR_CODE_NOT_LEADER || code == pb.ErrorCode_ERROR_CODE_UNAVAILABLE {
+		c.onLeaderLost(l, string(refusal.Message), addressOf(refusal.Leader))
+		return
+	}
 	if refusal != nil && (needsOtherLink(refusal) || c.fallsBack(l, f.op, refusal)) {
 		c.disconnect(l, string(refusal.Message), addressOf(refusal.Leader))
 		return
@@ -359,8 +375,9 @@ func (c *Client) onReply(l *link, f frame) {
 func (c *Client) onStatus(reply proto.Message) {
 	c.link.roundTrip = clamp(time.Since(c.link.membersAt), 0, c.link.roundTrip)
 	if status, ok := reply.(*pb.StatusReply); ok {
-		c.finder.learned = nil
+		c.finder.learned, c.finder.members = nil, nil
 		for _, member := range status.Members {
+			c.finder.members = append(c.finder.members, addressOf(member))
 			c.finder.learn(addressOf(member))
 			c.dialer.prefetch(hostOf(addressOf(member)))
 		}
@@ -385,6 +402,9 @@ func needsOtherLink(refusal *pb.Error) bool {
 func (c *Client) fallsBack(l *link, op opcode, refusal *pb.Error) bool {
 	if l.isAccepted || refusal.Code != pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED {
 		return false
+	}
+	if l.wasKept { // Its credentials may be outdated.
+		return true
 	}
 	principal := l.identity.principal()
 	retries, hasOther := principal.status()

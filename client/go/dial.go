@@ -18,6 +18,7 @@ const (
 	featureMarks   = 2
 	featureDenials = 4
 	featureRelay   = 16
+	featurePoll    = 32
 	// A longer time comes from a slow node or a paused process, and not from the network.
 	roundTripMax = 600 * time.Millisecond
 )
@@ -53,11 +54,15 @@ type dial struct {
 	turn      int    // selects the first IP address to try
 	slot      string
 	limit     time.Duration
+	kept      *link // If it is set, the dial is a poll on this connection.
 }
 
 // dial connects to a node. Its certificate must have the host of the address. If only the cluster
 // has named that host, the host of any endpoint is accepted too.
 func (d *dialer) dial(ctx context.Context, to dial) (*link, error) {
+	if to.kept != nil {
+		return poll(to.kept, to.limit)
+	}
 	ctx, cancel := context.WithTimeout(ctx, to.limit)
 	defer cancel()
 	l, err := d.dialAs(ctx, to, hostOf(to.address))
@@ -134,7 +139,7 @@ func (d *dialer) greet(l *link, to dial, host string) error {
 		l.stream = secure
 	}
 	hello := &pb.ClientHello{Magic: magic, VersionMin: 1, VersionMax: 1, ClusterId: to.clusterID,
-		Features: featureMarks | featureDenials | featureRelay, ClientName: []byte("lockd-go")}
+		Features: featureMarks | featureDenials | featureRelay | featurePoll, ClientName: []byte("lockd-go")}
 	if token := l.identity.token; token != nil {
 		hello.Token = token.value.([]byte)
 	}
@@ -158,6 +163,25 @@ func (d *dialer) greet(l *link, to dial, host string) error {
 		l.identity.certificate.refuse(l.address, nil)
 	}
 	return err
+}
+
+// poll repeats the hello on a kept connection, and returns a link without history for it. To cancel
+// it, close the socket.
+func poll(kept *link, limit time.Duration) (*link, error) {
+	l := &link{address: kept.address, identity: kept.identity, socket: kept.socket, stream: kept.stream,
+		reader: kept.reader, roundTrip: kept.roundTrip, wasKept: true}
+	l.socket.SetDeadline(time.Now().Add(limit))
+	defer l.socket.SetDeadline(time.Time{})
+	kept.writer.Wait() // No request of the earlier use may follow the hello.
+	_, err := l.stream.Write(appendFrame(nil, opHello, 0, 0, &pb.ClientHello{}))
+	var reply frame
+	for err == nil && reply.op != opHello && reply.op != opReason {
+		reply, err = l.reader.next()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return l, l.onHello(reply)
 }
 
 func (l *link) onHello(reply frame) error {

@@ -17,6 +17,8 @@ const (
 	backoffMin, backoffMax     = 20 * time.Millisecond, 500 * time.Millisecond
 	movePauseMin, movePauseMax = time.Second, 30 * time.Second // between dials to the leader while relayed
 	probeGrace                 = 200 * time.Millisecond        // for the other endpoints, after the first hello
+	pollTimeout                = 1500 * time.Millisecond
+	restMax                    = 10 * time.Second // for which kept links replace dials that might reach other nodes
 	learnedMax                 = 16
 	never                      = time.Duration(1 << 62)
 )
@@ -35,6 +37,8 @@ type finder struct {
 	leader             string            // as a node has last named it
 	errors             map[string]string // by address, since a leader last served a request
 	turns              map[string]int    // by address; see dial.turn
+	members            []string
+	isDirect           bool // The last search ended at a leader's own address.
 	hasWarned          bool
 
 	backoff, roundTrip, movePause, moveAt time.Duration
@@ -46,8 +50,19 @@ type finder struct {
 	dials    map[string]string // the address in each slot that is taken
 	failures map[string]error  // by address
 	probed   []*link
+	kept     map[uint64]*link // by node
+	rests    map[string]rest  // by address
 
-	startedAt, roundAt, probeEndsAt time.Duration
+	preferred       string // the last leader that got a round before its relays
+	awaitsPreferred bool
+
+	startedAt, roundAt, probeEndsAt, onlyHintsUntil time.Duration
+}
+
+// A rest suspends the dials to an address, while the node that has answered there has a kept link.
+type rest struct {
+	node  uint64
+	until time.Duration
 }
 
 func newFinder(config *Config, connect func(context.Context, dial)) finder {
@@ -103,6 +118,11 @@ func (f *finder) stop() {
 	for _, l := range f.probed {
 		l.socket.Close()
 	}
+	for node := range f.kept {
+		f.closeKept(node)
+	}
+	f.kept, f.rests = map[uint64]*link{}, map[string]rest{}
+	f.preferred, f.awaitsPreferred, f.onlyHintsUntil = "", false, 0
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.hint, f.probed = "", nil
 	f.dials, f.failures = map[string]string{}, map[string]error{}
@@ -134,9 +154,26 @@ func (f *finder) onLost(l *link, reason, hint string, now time.Duration) {
 	f.backOff(now)
 }
 
+// takeBack follows onLost if the node has lost its leader. A node that names one and still cannot
+// attach the session is not kept, because it would win every further search.
+func (f *finder) takeBack(l *link, now time.Duration) {
+	if l.hello.Features&featurePoll != 0 && (l.isAccepted || f.hint == "") {
+		f.startedAt, f.onlyHintsUntil = clamp(now, 0, f.startedAt), clamp(now+round, f.onlyHintsUntil, never)
+		f.keep(l, now)
+	}
+}
+
 // onResult returns the link of a dial if the client should use it.
 func (f *finder) onResult(d dial, l *link, err error, now time.Duration) *link {
-	delete(f.dials, d.slot)
+	if d.kept == nil {
+		delete(f.dials, d.slot)
+	} else if node := d.kept.hello.NodeId; f.kept[node] != d.kept { // A newer link has replaced it.
+		return nil
+	} else if err != nil {
+		f.closeKept(node)
+	} else {
+		delete(f.kept, node)
+	}
 	switch {
 	case os.IsTimeout(err):
 		if f.failures[d.address] == nil { // An earlier error explains more.
@@ -185,7 +222,7 @@ func (f *finder) follow(leader string) {
 }
 
 func (f *finder) startRound(now time.Duration) {
-	isFirst := len(f.dials) == 0 && len(f.failures) == 0
+	isFirst := len(f.dials) == 0 && len(f.failures) == 0 && len(f.kept) == 0
 	f.roundAt = now + round
 	if f.clusterID == 0 {
 		for _, address := range f.endpoints {
@@ -193,18 +230,32 @@ func (f *finder) startRound(now time.Duration) {
 		}
 		return
 	}
+	f.awaitsPreferred = false
+	for _, l := range f.kept {
+		f.poll(l)
+	}
 	if isFirst && f.hint != "" { // A near relay that does not work must not hide a distant leader.
 		f.roundAt += f.backoff
-	} else if f.dial(f.endpoints[0], "endpoint", now) {
-		f.endpoints = append(f.endpoints[1:], f.endpoints[0])
+	} else {
+		f.endpoints = f.dialNext(f.endpoints, "endpoint", now)
 	}
 	if f.hint != "" {
-		if f.dial(f.hint, "learned", now) {
+		if f.isResting(f.hint, now) || f.dial(f.hint, "learned", now) {
 			f.hint = ""
 		}
-	} else if !isFirst && len(f.learned) > 0 && f.dial(f.learned[0], "learned", now) {
-		f.learned = append(f.learned[1:], f.learned[0])
+	} else if !isFirst {
+		f.learned = f.dialNext(f.learned, "learned", now)
 	}
+}
+
+// dialNext dials the first address that is not resting, and returns the list for the next round.
+func (f *finder) dialNext(addresses []string, shortSlot string, now time.Duration) []string {
+	for i, address := range addresses {
+		if now >= f.onlyHintsUntil && !f.isResting(address, now) && f.dial(address, shortSlot, now) {
+			return append(addresses[i+1:], addresses[:i+1]...)
+		}
+	}
+	return addresses
 }
 
 // dial takes one of the two long slots, or else the short one. It returns false if none is free.
@@ -220,11 +271,62 @@ func (f *finder) dial(address, shortSlot string, now time.Duration) bool {
 		if f.dials[slot] == "" {
 			f.dials[slot] = address
 			f.turns[address]++
-			f.connect(f.ctx, dial{address, f.clusterID, f.turns[address], slot, limit + 3*f.roundTrip})
+			f.connect(f.ctx, dial{address, f.clusterID, f.turns[address], slot, limit + 3*f.roundTrip, nil})
 			return true
 		}
 	}
 	return false
+}
+
+// keep makes the link the only one to its node. The next round polls it.
+func (f *finder) keep(l *link, now time.Duration) {
+	node, until, owners := l.hello.NodeId, never, 0
+	f.closeKept(node)
+	for _, address := range f.members {
+		if address == l.address {
+			owners++
+		}
+	}
+	if owners != 1 { // It may be a balancer's address, and lead to another node next time.
+		until = now + clamp((now-f.startedAt)/2, round, restMax)
+	}
+	f.kept[node], f.rests[l.address] = l, rest{node, until}
+	if twice := 2 * len(f.kept); twice > 3 && twice > len(f.members) && twice > len(f.endpoints) {
+		f.onlyHintsUntil = now + restMax // One node of a majority hears of any leader.
+	}
+}
+
+func (f *finder) closeKept(node uint64) {
+	if l := f.kept[node]; l != nil {
+		l.socket.Close()
+		delete(f.kept, node)
+		f.onlyHintsUntil = 0
+	}
+}
+
+func (f *finder) isResting(address string, now time.Duration) bool {
+	return now < f.rests[address].until && f.kept[f.rests[address].node] != nil
+}
+
+func (f *finder) poll(l *link) {
+	if !l.isPolled {
+		l.isPolled = true
+		f.connect(f.ctx, dial{address: l.address, limit: pollTimeout + l.roundTrip, kept: l})
+	}
+}
+
+// tryLeaderFirst reports whether the relay must wait for the next round. Using it would cost one
+// more handshake.
+func (f *finder) tryLeaderFirst(relay *link, now time.Duration) bool {
+	if f.isDirect && relay.leader != f.preferred && relay.leader != relay.address {
+		isOpen := f.kept[relay.hello.Leader.NodeId] != nil
+		for _, address := range f.dials {
+			isOpen = isOpen || address == relay.leader
+		}
+		f.preferred, f.awaitsPreferred = relay.leader, isOpen || f.dial(relay.leader, "learned", now)
+		f.roundAt = now + round + f.backoff + 3*f.roundTrip
+	}
+	return f.awaitsPreferred
 }
 
 func (f *finder) checkFailures() error {
@@ -268,17 +370,31 @@ func (f *finder) probe(now time.Duration) (found *link, err error) {
 	return found, nil
 }
 
-// evaluate returns the link if the client should use it, and otherwise closes it.
+// evaluate returns the link if the client should use it, and otherwise keeps or closes it.
 func (f *finder) evaluate(l *link, now time.Duration) *link {
 	err := errors.New("the node knows no leader")
+	if l.leader != "" {
+		err = fmt.Errorf("redirects to the leader at %s", l.leader)
+	}
+	mayKeep := f.isSearching() && !l.isLeader() && l.hello.Features&featurePoll != 0
 	if l.hello.ClusterId != f.clusterID { // The dial began before the cluster id was known.
 		err = fmt.Errorf("%w (%d instead of %d)", errOtherCluster, l.hello.ClusterId, f.clusterID)
-	} else if f.follow(l.leader); l.isLeader() || (f.isSearching() && l.leader != "" && l.hello.Features&featureRelay != 0) {
+	} else if f.follow(l.leader); mayKeep && (l.leader == "" || f.tryLeaderFirst(l, now)) {
+		f.errors[l.address], f.failures[l.address], f.hint = err.Error(), err, ""
+		if l.wasKept { // The reply to a poll prolongs no rest.
+			f.kept[l.hello.NodeId] = l
+		} else {
+			f.keep(l, now)
+		}
+		if l.hello.Leader.GetNodeId() == 0 {
+			f.poll(l)
+		}
+		return nil
+	} else if l.isLeader() || (f.isSearching() && l.leader != "" && l.hello.Features&featureRelay != 0) {
 		f.moveAt = now + f.jitter(f.movePause)
+		f.isDirect = l.isLeader() && addressOf(l.hello.Leader) == l.address
 		f.stop()
 		return l
-	} else if l.leader != "" {
-		err = fmt.Errorf("redirects to the leader at %s", l.leader)
 	}
 	l.socket.Close()
 	f.onFailure(l.address, err, now)

@@ -80,11 +80,14 @@ func newNetwork(reach func(string) *link, endpoints ...string) *network {
 	n.finder = newFinder(&Config{Endpoints: endpoints}, func(ctx context.Context, d dial) {
 		open := openDial{d, ctx, n.now + d.limit, nil, context.DeadlineExceeded}
 		if l := n.reach(d.address); l != nil && n.helloTime < d.limit {
+			l.wasKept = d.kept != nil
 			l.address, l.roundTrip = d.address, n.helloTime/3
 			l.socket, _ = net.Pipe()
 			open.endsAt, open.link, open.err = n.now+n.helloTime, l, nil
 		}
-		n.open, n.dialed = append(n.open, open), append(n.dialed, d.address)
+		if n.open = append(n.open, open); d.kept == nil {
+			n.dialed = append(n.dialed, d.address)
+		}
 	})
 	return n
 }
@@ -202,6 +205,102 @@ func TestRelayedClientMovesOnlyToTheLeaderAndTriesEverMoreRarely(t *testing.T) {
 	n.reach = func(string) *link { return leaderLink() }
 	if n.run(movePauseMax+time.Second, move) == nil {
 		t.Error("the client does not move")
+	}
+}
+
+// polled returns nodes that offer polls, except the silent ones. Their hosts are single letters.
+// A balancer leads to "a:1".
+func polled(leader string, silent ...string) func(string) *link {
+	return func(address string) *link {
+		if contains(silent, address) {
+			return nil
+		} else if address == "balancer" {
+			address = "a:1"
+		}
+		hello := &pb.ServerHello{Magic: magic, Version: 1, ClusterId: 5, NodeId: uint64(address[0]), Features: featureRelay | featurePoll}
+		if leader != "" {
+			hello.Leader = &pb.LeaderHint{NodeId: uint64(leader[0]), ClientAddress: []byte(leader)}
+		}
+		l := &link{}
+		l.onHello(frame{message: hello})
+		return l
+	}
+}
+
+// loseLeader returns a network in which "a:1" has led three members, and has just stepped down.
+func loseLeader(t *testing.T, endpoint string, reach func(string) *link) *network {
+	n := newNetwork(polled("a:1"), endpoint)
+	l := n.find(t, time.Second)
+	n.members, n.learned, n.dialed, n.reach = []string{"a:1", "b:1", "c:1"}, []string{"b:1", "c:1"}, nil, reach
+	n.onLost(l, "no leader", "", n.now)
+	n.takeBack(l, n.now)
+	return n
+}
+
+func (n *network) searchInVain(t *testing.T, limit time.Duration) {
+	t.Helper()
+	if n.run(limit, func() *link { found, _ := n.search(n.now); return found }) != nil {
+		t.Fatal("a node without a leader was chosen")
+	}
+}
+
+func TestOutageCostsOnlyTheDialsToAMajority(t *testing.T) {
+	n := loseLeader(t, "a:1", polled(""))
+	n.searchInVain(t, 9*time.Second)
+	n.reach = polled("b:1")
+	if found := n.find(t, time.Second); found.address != "b:1" || len(n.dialed) != 1 {
+		t.Error("the client has found", found.address, "after dials to", n.dialed)
+	}
+}
+
+func TestBalancerThatLeadsToTheSameNodeIsDialedEverMoreRarely(t *testing.T) {
+	n := loseLeader(t, "balancer", polled(""))
+	n.learned = nil
+	if n.searchInVain(t, 8*time.Second); len(n.dialed) < 5 || len(n.dialed) > 10 || len(n.open) != 1 {
+		t.Error(len(n.open), "connections are open after dials to", n.dialed)
+	}
+}
+
+func TestKeptLinkThatFallsSilentIsReplaced(t *testing.T) {
+	n := loseLeader(t, "a:1", polled("", "a:1", "b:1", "c:1"))
+	n.searchInVain(t, time.Second)
+	n.reach = polled("a:1", "b:1", "c:1")
+	n.find(t, 600*time.Millisecond)
+}
+
+func TestDirectClientGivesTheLeaderOneRoundBeforeItTakesARelay(t *testing.T) {
+	for chosen, reach := range map[string]func(string) *link{"b:1": polled("b:1"), "a:1": polled("b:1", "b:1", "c:1")} {
+		n := loseLeader(t, "a:1", reach)
+		if found := n.find(t, 400*time.Millisecond); found.address != chosen || contains(n.dialed, "a:1") {
+			t.Error("the client has found", found.address, "after dials to", n.dialed)
+		}
+	}
+}
+
+func TestKeptLinkRepeatsRequestsAndIsReplacedAfterADenial(t *testing.T) {
+	t.Parallel()
+	for _, attached := range []proto.Message{&pb.AttachSessionReply{}, refusal(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED)} {
+		isPolled, isFirst := false, true
+		node := newFakeNode(t, func(request proto.Message) proto.Message {
+			switch request := request.(type) {
+			case *pb.ClientHello:
+				isPolled = request.Magic == 0
+				hello := polled("a")("a").hello
+				hello.Leader.ClientAddress = nil
+				return hello
+			case *pb.AttachSessionRequest:
+				if isPolled {
+					isFirst = false
+					return attached
+				}
+			case *pb.ReleaseRequest:
+				if isFirst { // On a busy machine, a dial can overtake the poll.
+					return refusal(pb.ErrorCode_ERROR_CODE_NOT_LEADER)
+				}
+			}
+			return nil
+		})
+		expect(t, hold(t, node.client, "a").Unlock())
 	}
 }
 

@@ -3,6 +3,7 @@ package lockd
 import (
 	"net"
 	"runtime"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -20,6 +21,8 @@ type link struct {
 	roundTrip time.Duration // an upper estimate, from the times that the hello and Status took
 	hello     *pb.ServerHello
 	leader    string // the address that a follower has named, or ""
+	wasKept   bool   // The hello is the reply to a poll.
+	writer    sync.WaitGroup
 
 	// Client.mu guards these fields.
 	out        []byte
@@ -31,6 +34,7 @@ type link struct {
 	owedSince  time.Time
 	heardAt    time.Time
 	isAccepted bool      // The cluster has served a request, so the identity works.
+	isPolled   bool      // A poll has taken over the connection.
 	testID     uint32    // of the unanswered ping of testLiveness, or 0
 	membersAt  time.Time // when the node was last asked for the members
 }
@@ -90,6 +94,7 @@ func (l *link) testLiveness() {
 }
 
 func (c *Client) writeLoop(l *link) {
+	defer l.writer.Done()
 	var batch []byte
 	for {
 		select {

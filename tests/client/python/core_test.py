@@ -23,7 +23,14 @@ T = TypeVar("T", bound=Operation)
 
 def relay(leader: str) -> dict[int, Any]:
     """Returns the script of a follower that relays."""
-    return {wire.HELLO: lambda request: hello(leader=leader, features=request.features)}
+    return {wire.HELLO: lambda request: hello(leader=leader, features=request.features & ~wire.FEATURE_POLL)}
+
+
+def polled(host: str, leader: str = "") -> dict[int, Any]:
+    """Returns the script of a node that offers polls. The names of both nodes are single letters."""
+    reply = hello(leader=leader, features=wire.FEATURE_RELAY | wire.FEATURE_POLL)
+    reply.node_id, reply.leader.node_id = ord(host), ord(leader) if leader else 0
+    return {wire.HELLO: reply} | members(*"abc")
 
 
 def members(*addresses: str) -> dict[int, Any]:
@@ -82,6 +89,8 @@ class CoreTest(unittest.TestCase):
         delay = self.round_trip * (3 if opcode == wire.HELLO else 1)  # TCP and TLS come first.
         delay += 0 if opcode in (wire.HELLO, wire.PING, wire.WATCH, wire.STATUS) else self.commit_time
         delay += self.hello_times.get(host, 0) if opcode == wire.HELLO else 0
+        if isinstance(reply, pb.ServerHello) and not request.magic and not reply.leader.node_id:
+            delay += 0.5  # a poll
         if reply is HANG_UP:
             self.later(delay, self.machine.disconnected, link, "connection refused")
         elif reply is not SILENT:
@@ -371,6 +380,77 @@ class CoreTest(unittest.TestCase):
         self.assertTrue(drain.is_done)
         self.assertEqual([opcode for _, opcode, _ in self.requests[-2:]], [wire.RELEASE, wire.CLOSE])
         self.assertTrue(self.sent(wire.RELEASE)[0].is_unused)
+
+    # ---- Kept connections
+
+    def elect(self, leader: str) -> None:
+        self.nodes = {host: polled(host, leader) for host in "abc"}
+
+    def hold_at_a(self, endpoints: str = "a") -> Acquire:
+        self.start(endpoints)
+        self.backends = itertools.repeat("a")
+        self.elect("a")
+        hold = self.acquire()
+        self.requests.clear()
+        return hold
+
+    def dialed(self) -> list[str]:
+        return [host for host, opcode, request in self.requests if opcode == wire.HELLO and request.magic]
+
+    def test_an_outage_costs_only_the_dials_to_a_majority(self) -> None:
+        hold = self.hold_at_a()
+        self.elect("")
+        self.push(wire.NOT_LEADER, pb.NotLeader())
+        self.run_for(8)
+        self.elect("b")
+        self.run_for(TTL)
+        self.assertEqual((self.dialed(), list(self.links.values()), hold.loss), (["b"], ["b"], ""))
+
+    def test_a_balancer_is_dialed_ever_more_rarely_while_it_leads_to_the_same_node(self) -> None:
+        self.hold_at_a("balancer")
+        self.nodes = {"a": polled("a")}
+        self.push(wire.NOT_LEADER, pb.NotLeader())
+        self.run_for(8)
+        self.assertIn(self.dialed().count("a"), range(5, 11))
+        self.assertEqual(list(self.links.values()).count("a"), 1)
+
+    def test_a_kept_connection_that_falls_silent_is_replaced(self) -> None:
+        self.hold_at_a()
+        self.nodes = {"a": {wire.HELLO: lambda request: None if request.magic else SILENT}}
+        self.push(wire.NOT_LEADER, pb.NotLeader())
+        self.run_for(1.6)
+        self.assertEqual((len(self.sent(wire.ATTACH)), self.dialed().count("a"), len(self.links)), (1, 1, 1))
+
+    def test_a_kept_connection_forgets_its_earlier_requests(self) -> None:
+        hold = self.hold_at_a()
+        self.nodes["a"][wire.RELEASE] = SILENT
+        release = self.do(Release(hold))
+        self.elect("")
+        self.push(wire.NOT_LEADER, pb.NotLeader())
+        self.elect("a")
+        self.push(wire.NOT_LEADER, pb.NotLeader())
+        self.run_for(5)
+        self.assertEqual((release.is_done, self.dialed(), len(self.sent(wire.ATTACH))), (True, [], 1))
+        self.assertTrue(all(ping.session_id for ping in self.sent(wire.PING)), "no reply is overdue")
+
+    def test_a_kept_connection_is_replaced_if_its_attach_is_refused(self) -> None:
+        for code in (pb.ERROR_CODE_PERMISSION_DENIED, pb.ERROR_CODE_NOT_LEADER):
+            hold = self.hold_at_a()
+            replies = iter([pb.Error(code=code, leader={"client_address": b"a"})])
+            self.nodes["a"][wire.ATTACH] = lambda request: next(replies, None)
+            self.push(wire.NOT_LEADER, pb.NotLeader())
+            self.run_for(2 * TTL)
+            self.assertEqual((self.dialed(), hold.loss), (["a"], ""))
+
+    def test_a_direct_client_gives_the_leader_one_round_before_it_takes_a_relay(self) -> None:
+        for hello_time, chosen in ((0.1, "b"), (10, "a")):
+            self.hold_at_a()
+            self.elect("b")
+            self.hello_times["b"] = hello_time
+            self.push(wire.NOT_LEADER, pb.NotLeader(leader={"client_address": b"b"}))
+            self.run_for(0.4)
+            self.assertEqual([host for host, opcode, _ in self.requests if opcode == wire.ATTACH], [chosen])
+            self.assertEqual((self.dialed().count("a"), list(self.links.values())), (0, [chosen]))
 
     # ---- Finding the leader
 

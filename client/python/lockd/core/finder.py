@@ -17,6 +17,8 @@ _BACKOFF_MIN, _BACKOFF_MAX = 0.02, 0.5
 _MOVE_PAUSE_MIN, _MOVE_PAUSE_MAX = 1.0, 30.0  # seconds between dials to the leader while a follower relays
 _PROBE_GRACE = 0.3  # seconds that the other endpoints have after the first reply to the cluster id probe
 _SIMPLE_AFTER = 0.5  # seconds for which old followers must name a leader before hellos ask for their kind of relay
+_POLL_TIMEOUT = 1.5
+_REST_MAX = 10.0  # seconds for which kept connections replace dials that might reach other nodes
 _LEARNED_MAX = 16
 _ROUND_TRIP_MAX = 0.6  # A longer time comes from a slow node or a paused process, and not from the network.
 _LONG_SLOTS = ("first", "second")
@@ -24,6 +26,8 @@ _LONG_SLOTS = ("first", "second")
 
 class LeaderFinder:
     """Dials in rounds. Each open dial has one of four slots: two long ones, and a short one for each list of addresses.
+
+    A connection that is kept to poll its node stays in `dials`, without a slot.
 
     The first search begins with a probe: it dials all endpoints at once and compares their cluster ids, because two
     clusters would grant the same lock twice. Every later hello carries that id, and nodes of other clusters are skipped.
@@ -44,6 +48,12 @@ class LeaderFinder:
         self._errors: dict[Endpoint, str] = {}  # since a leader last served a request
         self._failures: dict[Endpoint, str] = {}  # in this search: "transient", "permanent" or "foreign"
         self._warned: set[Endpoint] = set()
+        self._members: list[Endpoint | None] = []
+        self._rests: dict[Endpoint, tuple[int, float]] = {}  # the node that has answered, and the end of the rest
+        self._only_hints_until = -NEVER
+        self._is_direct = False  # The last search ended at a leader's own address.
+        self._preferred: Endpoint | None = None  # the last leader that got a round before its relays
+        self._awaits_preferred = False
 
     @property
     def is_searching(self) -> bool:
@@ -81,7 +91,10 @@ class LeaderFinder:
     def stop(self) -> None:
         for dial in list(self.dials.values()):
             self._close(dial)
-        self._hint = None
+        self._hint = self._preferred = None
+        self._awaits_preferred = False
+        self._only_hints_until = -NEVER
+        self._rests.clear()
         self._failures.clear()
         self._started_at = self._round_at = self._simple_at = NEVER
 
@@ -98,8 +111,9 @@ class LeaderFinder:
 
     def on_members(self, members: Any) -> None:
         self._learned.clear()
-        for member in members:
-            self._learn(_address_of(member))
+        self._members = [_address_of(member) for member in members]
+        for address in self._members:
+            self._learn(address)
 
     def on_lost(self, link: Link, error: str, now: float, leader: Any = None) -> None:
         """Handles the end or the silence of a link that was found. `leader` is the pb.LeaderHint of the node's error."""
@@ -109,12 +123,24 @@ class LeaderFinder:
         self._follow(_address_of(leader) if leader is not None else self._leader if link.is_relay else None)
         self.back_off(now)
 
+    def take_back(self, used: Link, now: float) -> None:
+        """Follows `on_lost` if the node has lost its leader. Keeps the connection, in a link without history."""
+        # A node that names a leader and still cannot attach the session would win every further search.
+        if used.hello.features & wire.FEATURE_POLL and (used.is_accepted or not self._hint):
+            link = self.dials[used.id] = Link(used.id, used.endpoint, used.relay_feature, now, self._outputs)
+            link.identity, link.decoder, link.round_trip = used.identity, used.decoder, used.round_trip
+            self._started_at = min(self._started_at, now)
+            self._only_hints_until = max(self._only_hints_until, now + _ROUND)
+            self._keep(link, used.hello.node_id, now)
+
     def on_failure(self, dial: Link, error: str, now: float, kind: str = "transient") -> None:
         self._close(dial)
         self._errors[dial.endpoint], self._failures[dial.endpoint] = error, kind
         self.back_off(now)
 
     def on_message(self, dial: Link, opcode: int, message: Any, now: float) -> None:
+        if dial.kept_node and opcode not in (wire.HELLO, wire.REASON):  # left over from its earlier use
+            return
         if opcode == wire.REASON and message.code == pb.ERROR_CODE_WRONG_CLUSTER:
             self._reject_foreign(dial, wire.text(message.message), now)
         elif opcode == wire.REASON:
@@ -129,7 +155,9 @@ class LeaderFinder:
         else:
             dial.hello, dial.ends_at = message, NEVER
             dial.is_relay = dial.is_simple or message.leader.node_id != message.node_id
-            dial.round_trip = min((now - dial.dialed_at) / 2, _ROUND_TRIP_MAX)
+            dial.on_heard(now)
+            if not dial.kept_node:
+                dial.round_trip = min((now - dial.dialed_at) / 2, _ROUND_TRIP_MAX)
 
     def _jitter(self, seconds: float) -> float:
         return seconds * self._random.uniform(0.5, 1)
@@ -151,15 +179,24 @@ class LeaderFinder:
             for endpoint in self._endpoints:
                 self._dial(endpoint, "endpoint", now)
             return
+        self._awaits_preferred = False
+        for dial in self.dials.values():
+            if dial.kept_node and dial.ends_at == NEVER:
+                self._poll(dial, now)
         if is_first and self._hint:  # A near relay that does not work must not hide a distant leader.
             self._round_at += self._backoff
-        elif self._dial(self._endpoints[0], "endpoint", now):
-            self._endpoints.rotate(-1)
+        else:
+            self._dial_next(self._endpoints, "endpoint", now)
         if self._hint:
-            if self._dial(self._hint, "learned", now):
+            if self._is_resting(self._hint, now) or self._dial(self._hint, "learned", now):
                 self._hint = None
-        elif not is_first and self._learned and self._dial(self._learned[0], "learned", now):
-            self._learned.rotate(-1)
+        elif not is_first:
+            self._dial_next(self._learned, "learned", now)
+
+    def _dial_next(self, addresses: deque[Endpoint], short_slot: str, now: float) -> None:
+        address = next((each for each in addresses if not self._is_resting(each, now)), None)
+        if address and now >= self._only_hints_until and self._dial(address, short_slot, now):
+            addresses.rotate(-1 - addresses.index(address))
 
     def _dial(self, address: Endpoint, short_slot: str, now: float) -> bool:
         """Returns False if no slot is free. During the probe, each endpoint has its own slots."""
@@ -178,6 +215,40 @@ class LeaderFinder:
     def _close(self, dial: Link) -> None:
         del self.dials[dial.id]
         self._outputs.close.append(dial.id)
+        if dial.kept_node:
+            self._only_hints_until = -NEVER
+
+    def _keep(self, link: Link, node: int, now: float) -> None:
+        """Makes the link the only one to its node. The next round polls it."""
+        for other in [each for each in self.dials.values() if each.kept_node == node and not each.hello]:
+            self._close(other)
+        was_kept, link.kept_node, link.slot, link.hello = link.kept_node, node, "", None
+        if was_kept:
+            return
+        # Any address but a member's own may be a balancer's, and lead to another node next time.
+        rest = min(max((now - self._started_at) / 2, _ROUND), _REST_MAX)
+        self._rests[link.endpoint] = node, NEVER if self._members.count(link.endpoint) == 1 else now + rest
+        if 2 * len(self._kept_nodes()) > max(len(self._members), len(self._endpoints), 3):
+            self._only_hints_until = now + _REST_MAX  # One node of a majority hears of any leader.
+
+    def _kept_nodes(self) -> set[int]:
+        return {dial.kept_node for dial in self.dials.values() if dial.kept_node}
+
+    def _is_resting(self, address: Endpoint, now: float) -> bool:
+        node, until = self._rests.get(address, (0, now))
+        return now < until and node in self._kept_nodes()
+
+    def _poll(self, link: Link, now: float) -> None:
+        link.ends_at = now + _POLL_TIMEOUT + link.round_trip
+        self._outputs.send.append((link.id, wire.frame(wire.HELLO, 0, b"")))
+
+    def _try_leader_first(self, relay: Link, leader: Endpoint, now: float) -> bool:
+        """Returns whether the relay must wait for the next round. Using it would cost one more handshake."""
+        if self._is_direct and leader not in (self._preferred, relay.endpoint):
+            is_open = any(dial.endpoint == leader or dial.kept_node == relay.hello.leader.node_id for dial in self.dials.values())
+            self._preferred, self._awaits_preferred = leader, is_open or self._dial(leader, "learned", now)
+            self._round_at = now + _ROUND + self._backoff + 3 * self._round_trip
+        return self._awaits_preferred
 
     def _end_overdue_dials(self, now: float) -> None:
         for dial in [each for each in self.dials.values() if now >= each.ends_at]:
@@ -213,20 +284,29 @@ class LeaderFinder:
         self.cluster_id = replied[0].hello.cluster_id
 
     def _choose(self, now: float) -> Link | None:
-        """Returns a dial whose hello shows that it is usable, if possible the leader's. It closes the unusable ones."""
+        """Returns a dial whose hello shows that it is usable, if possible the leader's. It keeps or closes the others."""
         for dial in sorted((each for each in self.dials.values() if each.hello), key=lambda each: each.is_relay):
             leader = _address_of(dial.hello.leader)
             # A simple relay costs waiters their places in the queues, so a new leader gets its own chance first.
             may_relay = self.is_searching and leader and (leader == self._leader or not dial.is_simple)
             self._follow(leader)
+            error = f"redirects to the leader at {leader}" if leader else "the node knows no leader"
+            may_keep = self.is_searching and dial.is_relay and dial.hello.features & wire.FEATURE_POLL
+            if may_keep and (not leader or self._try_leader_first(dial, leader, now)):
+                self._errors[dial.endpoint], self._failures[dial.endpoint], self._hint = error, "transient", None
+                if not dial.hello.leader.node_id:
+                    self._poll(dial, now)
+                self._keep(dial, dial.hello.node_id, now)
+                continue
             if not dial.is_relay or (may_relay and dial.hello.features & dial.relay_feature):
                 del self.dials[dial.id]
+                self._is_direct = not dial.is_relay and leader == dial.endpoint
                 self._move_at = now + self._jitter(self._move_pause)
                 self.stop()
                 return dial
             if leader and self.is_searching:  # Followers up to 0.3.0 relay only for simple clients.
                 self._simple_at = min(self._simple_at, now + _SIMPLE_AFTER + 4 * dial.round_trip)
-            self.on_failure(dial, f"redirects to the leader at {leader}" if leader else "the node knows no leader", now)
+            self.on_failure(dial, error, now)
         return None
 
     def _reject_foreign(self, dial: Link, detail: str, now: float) -> None:

@@ -37,6 +37,7 @@ class Link:
         self.dialed_at = self.heard_at = now
         self.slot, self.ends_at = "", NEVER  # while the finder waits for the hello
         self.hello: Any = None
+        self.kept_node = 0  # the node's id, if a search has kept the connection to poll it
         self.identity = LinkIdentity()
         self.is_accepted = False
         self.round_trip = 0.0  # an upper estimate, from the times that the hello and Status took
@@ -51,7 +52,7 @@ class Link:
 
     def greet(self, identity: LinkIdentity, cluster_id: int) -> None:
         self.identity = identity
-        features = wire.FEATURE_MARKS | wire.FEATURE_DENIALS | self.relay_feature
+        features = wire.FEATURE_MARKS | wire.FEATURE_DENIALS | self.relay_feature | (0 if self.is_simple else wire.FEATURE_POLL)
         hello = pb.ClientHello(magic=wire.MAGIC, version_min=1, version_max=1, features=features, cluster_id=cluster_id,
                                client_name=b"python3-lockd", token=identity.access_token)
         self._outputs.send.append((self.id, wire.frame(wire.HELLO, 0, hello.SerializeToString())))

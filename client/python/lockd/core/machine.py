@@ -26,6 +26,10 @@ _REQUEST_ERRORS = {pb.ERROR_CODE_INVALID_ARGUMENT, pb.ERROR_CODE_PERMISSION_DENI
                    pb.ERROR_CODE_SESSION_ENDED, pb.ERROR_CODE_BAD_SEQUENCE, pb.ERROR_CODE_WRONG_SECRET}
 
 
+def _is_denial(reply: Any) -> bool:
+    return isinstance(reply, pb.Error) and reply.code == pb.ERROR_CODE_PERMISSION_DENIED
+
+
 class Machine:
     """Call `submit`, `receive` and `disconnected` as events occur, then `step`, and then execute `outputs`.
 
@@ -106,8 +110,8 @@ class Machine:
             for opcode, request_id, message in link.decoder.feed(data):
                 if link is self._link:
                     self._on_message(link, opcode, request_id, message, now)
-                elif link_id in self._finder.dials:
-                    self._finder.on_message(link, opcode, message, now)
+                elif dial := self._finder.dials.get(link_id):
+                    self._finder.on_message(dial, opcode, message, now)
         except wire.ProtocolError as error:
             self.disconnected(link_id, str(error), now, is_misconfigured=True)
 
@@ -264,7 +268,8 @@ class Machine:
 
     def _set_link(self, link: Link | None) -> None:
         if self._link:
-            self.outputs.close.append(self._link.id)
+            if self._link.id not in self._finder.dials:
+                self.outputs.close.append(self._link.id)
             for pending in self._link.pending.values():
                 if isinstance(pending.context, Call) and not pending.context.is_done:
                     self._unsent_calls[pending.context] = None
@@ -272,8 +277,10 @@ class Machine:
         for session in self._sessions:
             session.on_disconnected()
 
-    def _drop_link(self, link: Link, error: str, now: float, leader: Any = None) -> None:
+    def _drop_link(self, link: Link, error: str, now: float, leader: Any = None, may_keep: bool = False) -> None:
         self._finder.on_lost(link, error, now, leader)
+        if may_keep:
+            self._finder.take_back(link, now)
         self._set_link(None)
 
     def _maintain_link(self, now: float) -> float:
@@ -325,7 +332,7 @@ class Machine:
         A session belongs to its principal, so it tries other credentials until its lease ends. Other requests fall back
         only once, and only from new credentials, so that the caller learns of a real denial at once.
         """
-        if not isinstance(reply, pb.Error) or reply.code != pb.ERROR_CODE_PERMISSION_DENIED:
+        if not _is_denial(reply):
             return False
         if opcode == wire.ATTACH:
             return link.identity.has_fallback and self._has_detached_session()
@@ -343,7 +350,10 @@ class Machine:
             link.take(opcode, request_id)
         elif request_id:
             if isinstance(message, pb.Error) and message.code not in _REQUEST_ERRORS:
-                self._drop_link(link, wire.text(message.message), now, message.leader)
+                self._drop_link(link, wire.text(message.message), now, message.leader, may_keep=message.code in _LEADER_ERRORS)
+                return
+            if link.kept_node and not link.is_accepted and _is_denial(message):  # Its credentials may be outdated.
+                self.disconnected(link.id, wire.text(message.message), now)
                 return
             if not link.is_accepted and self._falls_back(link, opcode, message):
                 self.outputs.denied.append((link.id, wire.text(message.message)))
@@ -361,7 +371,7 @@ class Machine:
                 link.is_accepted, self._has_fallen_back = True, False
                 self.outputs.accepted.append(link.id)
         elif isinstance(message, pb.NotLeader):
-            self._drop_link(link, "the node is no longer the leader", now, message.leader)
+            self._drop_link(link, "the node is no longer the leader", now, message.leader, may_keep=True)
         elif isinstance(message, pb.Reason):
             if message.code == pb.ERROR_CODE_PROTOCOL:
                 self._reject_new_opcodes(link, message, now)

@@ -41,6 +41,8 @@ final class Connection {
   private volatile Thread writer;
   /** Set once the TCP connection exists. */
   volatile Credentials.Choice credentials;
+  /** The link that uses the connection now. The engine's monitor guards it. */
+  Link link;
 
   /** Connects, and sends the hello. The callbacks run on the connection's threads, possibly after {@link #close}. */
   void start(Link dial, Settings settings, long clusterId, Consumer<List<Frame>> onFrames,

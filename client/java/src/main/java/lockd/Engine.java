@@ -161,38 +161,41 @@ final class Engine {
   }
 
   private void connect(Link dial) {
-    dial.connection.start(dial, settings, finder.clusterId, frames -> onFrames(dial, frames), e -> onFailure(dial, e));
+    Connection source = dial.connection;
+    source.start(dial, settings, finder.clusterId, frames -> onFrames(source, frames), e -> onFailure(source, e));
   }
 
-  private void onFrames(Link from, List<Frame> frames) {
+  private void onFrames(Connection source, List<Frame> frames) {
     update(() -> {
       try {
         for (Frame frame : frames) {
+          Link from = source.link;
           // A relay answers these two without the leader.
           if (frame.opcode() != Frame.WATCH && frame.opcode() != Frame.STATUS) from.heardAt = now;
           if (from == link) {
             onFrame(frame);
           } else if (finder.dials.contains(from)) {
-            finder.onReply(from, frame.reply(), now);
+            finder.onFrame(from, frame, now);
           }
         }
       } catch (ProtocolException e) {
         disconnect(e.getMessage(), link.relayedTo());
       }
-      if (from == link && from.isAccepted) finder.onProgress();
+      if (source.link == link && link.isAccepted) finder.onProgress();
     });
   }
 
-  private void onFailure(Link from, Exception error) {
+  private void onFailure(Connection source, Exception error) {
     String message = error.getMessage() == null ? error.toString() : error.getMessage();
     update(() -> {
+      Link from = source.link;
       if (from == link) {
         disconnect(message, link.relayedTo());
       } else if (finder.dials.contains(from)) {
         // In TLS 1.3, a refused certificate can look like any broken connection.
         Credentials.Choice used = from.connection.credentials;
         boolean hasAlternatives = used != null && used.hasAlternatives();
-        if (hasAlternatives && from.hello == null) from.onRefused();
+        if (hasAlternatives && from.hello == null && from.keptNode == 0) from.onRefused();
         boolean isTlsError = error instanceof SSLException && !(error.getCause() instanceof IOException);
         boolean isPermanent = (isTlsError && !hasAlternatives) || error instanceof ProtocolException;
         finder.onFailure(from, isTlsError ? "TLS failed: " + message : message,
@@ -416,7 +419,7 @@ final class Engine {
   }
 
   private void setLink(Link next) {
-    if (link != null) link.connection.close();
+    if (link != null && link.connection.link == link) link.connection.close(); // unless the finder has kept it
     link = next;
     for (Session session : sessions) session.onDisconnected();
   }
@@ -429,8 +432,15 @@ final class Engine {
   private void onFrame(Frame frame) throws ProtocolException {
     Reply reply = frame.reply();
     if (reply instanceof Reply.Failure failure && !link.answersTest(frame)) {
+      boolean lacksLeader = failure.code() == Reply.Failure.NOT_LEADER || failure.code() == Reply.Failure.UNAVAILABLE;
+      if (lacksLeader && frame.opcode() != Frame.REASON) {
+        finder.onLost(link, failure.message(), failure.leaderAddress(), now);
+        finder.takeBack(link, now);
+        setLink(null);
+        return;
+      }
       boolean fallsBack = fallsBack(frame.opcode(), failure);
-      if (fallsBack) link.onRefused();
+      if (fallsBack && link.keptNode == 0) link.onRefused();
       if (fallsBack || frame.requestId() == 0 || failure.needsReconnect()) {
         disconnect(failure.message(), frame.opcode() == Frame.REASON ? link.relayedTo() : failure.leaderAddress());
         return;
@@ -485,6 +495,7 @@ final class Engine {
    */
   private boolean fallsBack(int opcode, Reply.Failure failure) {
     if (link.isAccepted || failure.code() != Reply.Failure.PERMISSION_DENIED) return false;
+    if (link.keptNode != 0) return true; // Its credentials may be outdated.
     Credentials.Choice used = link.connection.credentials;
     return opcode == Frame.ATTACH ? used.hasAlternatives() && hasDetachedSession() : used.mayFallBack();
   }

@@ -30,9 +30,11 @@ final class LeaderFinder {
   private static final long PROBE_GRACE = 200 * MILLISECOND; // for the other endpoints, after the first hello
   // A longer time comes from a slow node, not the network.
   private static final long ROUND_TRIP_MAX = 600 * MILLISECOND;
+  private static final long POLL_TIMEOUT = 1500 * MILLISECOND;
+  private static final long REST_MAX = 10 * SECOND; // for which kept links replace dials that might reach other nodes
   private static final int LEARNED_MAX = 16;
 
-  /** Each open dial has one of two long slots, or the short one of its list of addresses. */
+  /** Each open dial has one of two long slots, or the short one of its list of addresses. A kept link has none. */
   enum Slot { FIRST, SECOND, ENDPOINT, LEARNED }
 
   enum Failure { TRANSIENT, PERMANENT, FOREIGN }
@@ -44,6 +46,8 @@ final class LeaderFinder {
     int refusals; // selects the credentials of the next dial
     private String error; // since a leader last served a request, or null
     private Failure failure; // in this search, or null
+    private long node; // the one that has last answered here
+    private long restsUntil; // applies only while that node has a kept link
     private int turn = ThreadLocalRandom.current().nextInt();
 
     Address(Endpoint endpoint) {
@@ -73,6 +77,11 @@ final class LeaderFinder {
   private long movePause = MOVE_PAUSE_MIN;
   private long backoff = BACKOFF_MIN;
   private long roundTrip;
+  private List<Address> members = List.of();
+  private long onlyHintsUntil = -NEVER;
+  private boolean isDirect; // The last search ended at a leader's own address.
+  private Address preferred; // the last leader that got a round before its relays
+  private boolean awaitsPreferred;
 
   /** {@code connect} starts a dial, which ends in {@link #onReply} or {@link #onFailure}. */
   LeaderFinder(List<Endpoint> configured, Consumer<Link> connect) {
@@ -120,7 +129,10 @@ final class LeaderFinder {
   void stop() {
     while (!dials.isEmpty()) close(dials.get(0));
     addresses().forEach(each -> each.failure = null);
-    hint = null;
+    addresses().forEach(each -> each.node = 0);
+    hint = preferred = null;
+    awaitsPreferred = false;
+    onlyHintsUntil = -NEVER;
     startedAt = roundAt = NEVER;
   }
 
@@ -137,8 +149,9 @@ final class LeaderFinder {
     backoff = BACKOFF_MIN;
   }
 
-  void onMembers(List<String> members) {
-    learned.retainAll(members.stream().map(this::learn).toList());
+  void onMembers(List<String> advertised) {
+    members = advertised.stream().map(this::learn).toList();
+    learned.retainAll(members);
   }
 
   /** Handles the end or the silence of a link that was found. The hint may be empty. */
@@ -150,11 +163,29 @@ final class LeaderFinder {
     backOff(now);
   }
 
+  /** Follows {@link #onLost} if the node has lost its leader. Keeps the connection, in a link without history. */
+  void takeBack(Link used, long now) {
+    // A node that names a leader and still cannot attach the session would win every further search.
+    if (!used.hello.offers(Frame.FEATURE_POLL) || (!used.isAccepted && hint != null)) return;
+    Link link = new Link(used.address, used.connection, now);
+    link.roundTrip = used.roundTrip;
+    link.endsAt = NEVER;
+    dials.add(link);
+    startedAt = Math.min(startedAt, now);
+    onlyHintsUntil = Math.max(onlyHintsUntil, now + ROUND);
+    keep(link, used.hello.nodeId(), now);
+  }
+
   void onFailure(Link dial, String error, Failure kind, long now) {
     close(dial);
     dial.address.error = error;
     dial.address.failure = kind;
     backOff(now);
+  }
+
+  void onFrame(Link dial, Frame frame, long now) {
+    boolean isOfEarlierUse = dial.keptNode != 0 && frame.opcode() != Frame.HELLO && frame.opcode() != Frame.REASON;
+    if (!isOfEarlierUse) onReply(dial, frame.reply(), now);
   }
 
   void onReply(Link dial, Reply reply, long now) {
@@ -166,7 +197,7 @@ final class LeaderFinder {
     } else if (reply instanceof Reply.Hello hello && (clusterId == 0 || hello.clusterId() == clusterId)) {
       dial.hello = hello;
       dial.endsAt = NEVER;
-      dial.roundTrip = Math.min((now - dial.dialedAt) / 2, ROUND_TRIP_MAX);
+      if (dial.keptNode == 0) dial.roundTrip = Math.min((now - dial.dialedAt) / 2, ROUND_TRIP_MAX);
     } else if (reply instanceof Reply.Hello || reply instanceof Reply.Failure) {
       onFailure(dial, "the node is not in cluster " + Long.toUnsignedString(clusterId)
           + "; check the endpoints and --client-advertise", Failure.FOREIGN, now);
@@ -207,13 +238,23 @@ final class LeaderFinder {
       for (Address endpoint : endpoints) dial(endpoint, Slot.ENDPOINT, now);
       return;
     }
-    if (isFirst && hint != null) roundAt += backoff; // A near relay that does not work must not hide a distant leader.
-    else if (dial(endpoints.get(0), Slot.ENDPOINT, now)) Collections.rotate(endpoints, -1);
-    if (hint != null) {
-      if (dial(hint, Slot.LEARNED, now)) hint = null;
-    } else if (!isFirst && !learned.isEmpty() && dial(learned.get(0), Slot.LEARNED, now)) {
-      Collections.rotate(learned, -1);
+    awaitsPreferred = false;
+    for (Link dial : dials) {
+      if (dial.keptNode != 0 && dial.endsAt == NEVER) poll(dial, now);
     }
+    if (isFirst && hint != null) roundAt += backoff; // A near relay that does not work must not hide a distant leader.
+    else dialNext(endpoints, Slot.ENDPOINT, now);
+    if (hint != null) {
+      if (isResting(hint, now) || dial(hint, Slot.LEARNED, now)) hint = null;
+    } else if (!isFirst) {
+      dialNext(learned, Slot.LEARNED, now);
+    }
+  }
+
+  private void dialNext(List<Address> list, Slot shortSlot, long now) {
+    Address next = list.stream().filter(each -> !isResting(each, now)).findFirst().orElse(null);
+    if (next == null || now < onlyHintsUntil) return;
+    if (dial(next, shortSlot, now)) Collections.rotate(list, -1 - list.indexOf(next));
   }
 
   /** Returns false if no slot is free. During the probe, each endpoint has its own slots. */
@@ -234,6 +275,44 @@ final class LeaderFinder {
   private void close(Link dial) {
     dial.connection.close();
     dials.remove(dial);
+    if (dial.keptNode != 0) onlyHintsUntil = -NEVER;
+  }
+
+  /** Makes the link the only one to its node. The next round polls it. */
+  private void keep(Link link, long node, long now) {
+    dials.stream().filter(other -> other.keptNode == node && other.hello == null).toList().forEach(this::close);
+    link.hello = null;
+    if (link.keptNode != 0) return;
+    link.slot = null;
+    link.keptNode = link.address.node = node;
+    // Any address but a member's own may be a balancer's, and lead to another node next time.
+    boolean isOwn = Collections.frequency(members, link.address) == 1;
+    link.address.restsUntil = isOwn ? NEVER : now + Math.min(Math.max((now - startedAt) / 2, ROUND), REST_MAX);
+    // One node of a majority hears of any leader.
+    long kept = dials.stream().filter(dial -> dial.keptNode != 0).count();
+    if (2 * kept > Math.max(Math.max(members.size(), endpoints.size()), 3)) onlyHintsUntil = now + REST_MAX;
+  }
+
+  private boolean isResting(Address address, long now) {
+    return address.node != 0 && now < address.restsUntil
+        && dials.stream().anyMatch(dial -> dial.keptNode == address.node);
+  }
+
+  private static void poll(Link link, long now) {
+    link.endsAt = now + POLL_TIMEOUT + link.roundTrip;
+    link.connection.send(Frame.encode(Frame.HELLO, 0, new byte[0]));
+    link.connection.flush();
+  }
+
+  /** Returns whether the relay must wait for the next round. Using it would cost one more handshake. */
+  private boolean tryLeaderFirst(Link relay, long now) {
+    if (isDirect && leader != preferred && leader != relay.address) {
+      preferred = leader;
+      boolean isOpen = dials.stream().anyMatch(it -> it.address == leader || it.keptNode == relay.hello.leaderId());
+      awaitsPreferred = isOpen || dial(leader, Slot.LEARNED, now);
+      roundAt = now + ROUND + backoff + 3 * roundTrip;
+    }
+    return awaitsPreferred;
   }
 
   private void endOverdueDials(long now) {
@@ -283,18 +362,28 @@ final class LeaderFinder {
         .sorted(Comparator.comparing(dial -> !dial.hello.isLeader())).toList();
   }
 
-  /** Returns the first dial whose hello shows that it is usable, or null. It closes the unusable ones. */
+  /** Returns the first dial whose hello shows that it is usable, or null. It keeps or closes the others. */
   private Link choose(long now) {
     for (Link dial : replied()) {
       follow(dial.hello.leaderAddress());
-      if (dial.hello.isLeader() || (isSearching() && dial.hello.canRelay() && hint != null)) {
+      String error = hint == null ? "the node knows no leader" : "redirects to the leader at " + hint.endpoint;
+      boolean mayKeep = isSearching() && !dial.hello.isLeader() && dial.hello.offers(Frame.FEATURE_POLL);
+      if (mayKeep && (hint == null || tryLeaderFirst(dial, now))) {
+        dial.address.error = error;
+        dial.address.failure = Failure.TRANSIENT;
+        if (dial.hello.leaderId() == 0) poll(dial, now);
+        keep(dial, dial.hello.nodeId(), now);
+        hint = null;
+        continue;
+      }
+      if (dial.hello.isLeader() || (isSearching() && dial.hello.offers(Frame.FEATURE_RELAY) && hint != null)) {
+        isDirect = dial.hello.isLeader() && hint == dial.address;
         dials.remove(dial);
         moveAt = now + jitter(movePause);
         stop();
         return dial;
       }
-      onFailure(dial, hint == null ? "the node knows no leader" : "redirects to the leader at " + hint.endpoint,
-          Failure.TRANSIENT, now);
+      onFailure(dial, error, Failure.TRANSIENT, now);
     }
     return null;
   }

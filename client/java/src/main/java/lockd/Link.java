@@ -15,12 +15,13 @@ final class Link {
   private record Pending(int opcode, Handler handler) {}
 
   final LeaderFinder.Address address;
-  final Connection connection = new Connection();
+  final Connection connection;
   final long dialedAt;
   final int refusals; // of the address, when the dial began
   LeaderFinder.Slot slot;
   long endsAt; // of the dial, unless the hello has arrived
   Reply.Hello hello;
+  long keptNode; // the node's id, if a search has kept the connection to poll it
   long heardAt;
   long roundTrip; // an upper estimate, from the times that the hello and Status took
   boolean isAccepted; // The node has accepted the credentials.
@@ -33,7 +34,13 @@ final class Link {
   private int testId; // of the unanswered ping of testLiveness, or 0
 
   Link(LeaderFinder.Address address, long now) {
+    this(address, new Connection(), now);
+  }
+
+  Link(LeaderFinder.Address address, Connection connection, long now) {
     this.address = address;
+    this.connection = connection;
+    connection.link = this;
     refusals = address.refusals;
     dialedAt = heardAt = now;
   }

@@ -7,8 +7,16 @@ import java.util.List;
 
 /** The messages that a node sends. */
 sealed interface Reply {
-  record Hello(long clusterId, boolean isLeader, long leaderId, String leaderAddress, boolean canRelay,
-      long inFlightMax) implements Reply {}
+  record Hello(long clusterId, long nodeId, long leaderId, String leaderAddress, long features, long inFlightMax)
+      implements Reply {
+    boolean isLeader() {
+      return nodeId == leaderId;
+    }
+
+    boolean offers(int feature) {
+      return (features & feature) != 0;
+    }
+  }
 
   /** An Error, a Reason, or a NotLeader push. */
   record Failure(long code, String message, String leaderAddress, long retryAfter, boolean isLimit) implements Reply {
@@ -18,6 +26,7 @@ sealed interface Reply {
     static final int SESSION_ENDED = 4;
     static final int BAD_SEQUENCE = 7;
     static final int WRONG_SECRET = 8;
+    static final int UNAVAILABLE = 9;
     static final int PROTOCOL = 10;
     static final int WRONG_CLUSTER = 11;
     static final int PERMISSION_DENIED = 14;
@@ -110,8 +119,8 @@ sealed interface Reply {
     }
     Fields leader = it.message(Pb.ServerHello.LEADER);
     long leaderId = leader.number(Pb.LeaderHint.NODE_ID);
-    return new Hello(it.number(Pb.ServerHello.CLUSTER_ID), leaderId == it.number(Pb.ServerHello.NODE_ID), leaderId,
-        leader.text(Pb.LeaderHint.CLIENT_ADDRESS), (it.number(Pb.ServerHello.FEATURES) & Frame.FEATURE_RELAY) != 0,
+    return new Hello(it.number(Pb.ServerHello.CLUSTER_ID), it.number(Pb.ServerHello.NODE_ID), leaderId,
+        leader.text(Pb.LeaderHint.CLIENT_ADDRESS), it.number(Pb.ServerHello.FEATURES),
         it.number(Pb.ServerHello.REQUESTS_IN_FLIGHT_MAX));
   }
 

@@ -30,6 +30,8 @@ final class FakeNode implements AutoCloseable {
   volatile String member = "";
   /** So many of the next hellos get no reply, as if a load balancer had passed them to a frozen node. */
   final AtomicInteger frozenDials = new AtomicInteger();
+  /** Releases fail with NOT_LEADER until the client attaches after a poll. That attach is denied. */
+  volatile boolean awaitsPoll;
   private final ServerSocket listener;
   private final Queue<Socket> sockets = new ConcurrentLinkedQueue<>();
 
@@ -67,6 +69,7 @@ final class FakeNode implements AutoCloseable {
   }
 
   private Void serve(Socket socket) throws IOException {
+    boolean isPolled = false;
     for (DataInputStream in = new DataInputStream(socket.getInputStream()); ; ) {
       int[] header = new int[4];
       for (int i = 0; i < header.length; i++) header[i] = Integer.reverseBytes(in.readInt());
@@ -74,8 +77,15 @@ final class FakeNode implements AutoCloseable {
       int opcode = header[2];
       received.add(opcode);
       if (opcode == ignoredOpcode || (opcode == Frame.HELLO && frozenDials.getAndDecrement() > 0)) continue;
-      socket.getOutputStream().write(opcode == Frame.PING && payload.length == 0
-          ? Frame.encode(opcode | REPLY | ERROR, header[3], message().number(Pb.Error.CODE, NOT_ATTACHED).build())
+      isPolled |= opcode == Frame.HELLO && payload.length == 0;
+      int error = opcode == Frame.PING && payload.length == 0 ? NOT_ATTACHED : 0;
+      if (opcode == Frame.RELEASE && awaitsPoll) error = Reply.Failure.NOT_LEADER;
+      if (opcode == Frame.ATTACH && isPolled) {
+        error = Reply.Failure.PERMISSION_DENIED;
+        awaitsPoll = false;
+      }
+      socket.getOutputStream().write(error != 0
+          ? Frame.encode(opcode | REPLY | ERROR, header[3], message().number(Pb.Error.CODE, error).build())
           : Frame.encode(opcode | REPLY, header[3], reply(opcode, new Fields(payload)).build()));
     }
   }

@@ -27,8 +27,8 @@ import org.junit.rules.Timeout;
 public class LeaderFinderTest {
   @Rule public final Timeout timeout = Timeout.seconds(120);
 
-  private static final Reply.Hello LEADER = new Reply.Hello(5, true, 1, "leader", true, 100);
-  private static final Reply.Hello RELAY = new Reply.Hello(5, false, 1, "leader", true, 100);
+  private static final Reply.Hello LEADER = new Reply.Hello(5, 1, 1, "leader", Frame.FEATURE_RELAY, 100);
+  private static final Reply.Hello RELAY = new Reply.Hello(5, 2, 1, "leader", Frame.FEATURE_RELAY, 100);
 
   private final AtomicLong time = new AtomicLong();
 
@@ -51,7 +51,9 @@ public class LeaderFinderTest {
     Link run(long limitMs, LongFunction<Link> step) {
       for (long end = now + limitMs * Clock.MILLISECOND; now < end; now += Clock.MILLISECOND) {
         for (Link dial : List.copyOf(finder.dials)) {
-          if (now != dial.dialedAt + helloMs * Clock.MILLISECOND) continue;
+          boolean isDue = dial.keptNode != 0 ? dial.endsAt != Clock.NEVER // It is being polled.
+              : now == dial.dialedAt + helloMs * Clock.MILLISECOND;
+          if (!isDue) continue;
           Reply.Hello hello = reach.apply(dial.address.endpoint.host());
           if (hello == null) continue;
           dial.heardAt = now;
@@ -75,6 +77,77 @@ public class LeaderFinderTest {
   private static Function<String, Reply.Hello> balancer(int frozen) {
     AtomicLong left = new AtomicLong(frozen);
     return host -> host.equals("balancer") && left.getAndDecrement() <= 0 ? RELAY : null;
+  }
+
+  /** Returns nodes that offer polls, except the silent ones. Their hosts are single letters. A balancer leads to a. */
+  private static Function<String, Reply.Hello> polled(String leader, String... silent) {
+    return host -> List.of(silent).contains(host) ? null
+        : new Reply.Hello(5, host.equals("balancer") ? 'a' : host.charAt(0), leader.isEmpty() ? 0 : leader.charAt(0),
+            leader, Frame.FEATURE_RELAY | Frame.FEATURE_POLL, 100);
+  }
+
+  /** Returns a network in which a has led three members, and has just stepped down with a request pending. */
+  private static Network loseLeader(String endpoint, Function<String, Reply.Hello> reach) {
+    Network network = new Network(polled("a"), endpoint);
+    Link used = network.find(2);
+    used.testLiveness(network.now);
+    network.finder.onMembers(List.of("a", "b", "c"));
+    network.finder.onLost(used, "no leader", "", network.now);
+    network.finder.takeBack(used, network.now);
+    network.dialed.clear();
+    network.reach = reach;
+    return network;
+  }
+
+  @Test
+  public void anOutageCostsOnlyTheDialsToAMajority() {
+    Network network = loseLeader("a", polled(""));
+    assertNull(network.run(9000, network.finder::search));
+    network.reach = polled("b");
+    assertTrue(network.find(2).hello.isLeader());
+    assertEquals(List.of("b"), network.dialed);
+  }
+
+  @Test
+  public void aBalancerThatLeadsToTheSameNodeIsDialedEverMoreRarely() {
+    Network network = loseLeader("balancer", polled(""));
+    network.finder.onMembers(List.of());
+    assertNull(network.run(8000, network.finder::search));
+    assertTrue(network.dialed.toString(), network.dialed.size() >= 5 && network.dialed.size() <= 10);
+    assertEquals(2, network.openMax);
+  }
+
+  @Test
+  public void aKeptLinkThatFallsSilentIsReplaced() {
+    Network network = loseLeader("a", host -> null);
+    assertNull(network.run(1600, network.finder::search));
+    assertEquals(1, network.dialed.stream().filter("a"::equals).count());
+  }
+
+  @Test
+  public void aKeptLinkForgetsItsEarlierRequests() {
+    Network network = loseLeader("a", polled("a"));
+    Reply late = new Reply.Failure(Reply.Failure.NOT_LEADER, "", "", 0, false);
+    network.finder.onFrame(network.finder.dials.get(0), new Frame(Frame.PING, 1, late), network.now);
+    assertEquals(Clock.NEVER, network.find(30).silentSince());
+    assertEquals(List.of(), network.dialed);
+  }
+
+  @Test
+  public void aKeptLinkIsReplacedAfterADenial() throws Exception {
+    try (FakeNode node = new FakeNode(); LockdClient client = node.client().build()) {
+      node.features = Frame.FEATURE_POLL;
+      node.awaitsPoll = true;
+      client.acquire(exclusive("a")).close();
+      List<Integer> received = List.copyOf(node.received);
+      assertTrue(!node.awaitsPoll && received.lastIndexOf(Frame.RELEASE) > received.indexOf(Frame.ATTACH));
+    }
+  }
+
+  @Test
+  public void aDirectClientGivesTheLeaderOneRoundBeforeItTakesARelay() {
+    assertTrue(loseLeader("a", polled("b")).find(30).hello.isLeader());
+    assertEquals('a', loseLeader("a", polled("b", "b", "c")).find(400).keptNode);
   }
 
   @Test

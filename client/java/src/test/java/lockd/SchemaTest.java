@@ -48,7 +48,7 @@ public class SchemaTest {
     byte[] a = {'a'};
     byte[] head = Requests.mutation(1, 3, 2, List.of(4L, 5L));
     assertRequest(Requests.hello(7, a), "ClientHello", "magic: 0x314C43444B434F4C version_min: 1 version_max: 1 "
-        + "features: 22 cluster_id: 7 client_name: 'lockd-java' token: 'a'");
+        + "features: 54 cluster_id: 7 client_name: 'lockd-java' token: 'a'");
     assertRequest(Requests.open(a, 2, 3, new byte[] {'b'}), "OpenSessionRequest",
         "nonce: 'a' ttl_ms: 2 grace_ms: 3 owner_id: 'b'");
     assertRequest(Requests.attach(1, a), "AttachSessionRequest", "session_id: 1 nonce: 'a'");
@@ -74,7 +74,7 @@ public class SchemaTest {
 
   @Test
   public void repliesAboutSessions() throws IOException {
-    assertReply(new Reply.Hello(7, true, 2, "a:1", true, 99), Frame.HELLO, "ServerHello",
+    assertReply(new Reply.Hello(7, 2, 2, "a:1", 16, 99), Frame.HELLO, "ServerHello",
         "magic: 0x314C43444B434F4C version: 1 features: 16 cluster_id: 7 node_id: 2 requests_in_flight_max: 99 "
         + LEADER);
     assertReply(new Reply.Failure(3, "m", "a:1", 50 * Clock.MILLISECOND, true), Frame.OPEN, "Error",
