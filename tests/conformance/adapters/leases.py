@@ -85,7 +85,7 @@ class HttpLease:
         self._grant: dict[str, Any] = {}
         self._request: dict[str, Any] = {"name": request.names[0], "owner": client.id, "poll_ms": 2000,
                                          "wait_ms": request.wait_ms or -1}
-        self._request |= {"permits": request.permits, "of": request.of} if request.of else {"mode": request.mode}
+        self._request.update({"permits": request.permits, "of": request.of} if request.of else {"mode": request.mode})
         if client.ttl_ms:
             self._request |= {"ttl_ms": client.ttl_ms, "confirm_within_ms": _DEFAULT_TTL_MS}
 

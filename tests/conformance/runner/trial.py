@@ -28,6 +28,7 @@ _STALL_TOLERATED = 1.0  # seconds in one TTL
 _HOLDER_MODES = (("exclusive", 0), ("shared", 0), ("permits", 2))
 _CONTENDER_MODES = (("exclusive", 0), ("shared", 0), ("shared", 0), ("permits", 1), ("permits", 2))
 _LEASE_HOLDERS_MAX = 2  # on each route, because each renewal of a lease file costs a process and its handshakes
+_STARTING_MAX = 8  # holders without a lock, so that a slow machine gets time for their handshakes
 _SURPLUS = 8  # waiters beyond the connection limit
 
 
@@ -126,6 +127,8 @@ class Trial:
             for index, (adapter, route) in enumerate(self._users):
                 if number >= _LEASE_HOLDERS_MAX and "renewal" in adapter.unsupported:
                     continue
+                if not poll(lambda: sum(not holder.hold for holder in self._holders) < _STARTING_MAX):
+                    self._await_recovery()  # Reports the holders that are stuck.
                 mode = _HOLDER_MODES[(index + number) % len(_HOLDER_MODES)]
                 lock, oracle = Lock((f"{PREFIX}held/{adapter.name}/{route}/{number}",), *mode), Oracle()
                 self._holders.append(self._start(adapter, route, oracle, lock, None))
