@@ -14,6 +14,7 @@ namespace lockd::api {
 namespace {
 
 constexpr int64_t kWithdrawalTimeoutMs = 60'000;
+constexpr int64_t kUnheardHoldMsMax = 10'000;
 // The acquire has no timeout. An early keep-alive notices a leader that does not respond.
 constexpr int64_t kFirstKeepAliveMs = 1'000;
 // Keep-alives are sent at multiples of this time, so that those of many waiters share a wake-up of
@@ -53,10 +54,12 @@ void AcquireExchange::Begin() {
     lease_.nonce = DeriveNonce(link().principal.value_or(std::string(kAnonymous)), request_);
   }
   pb::OpenSessionRequest open = StartOver();
-  // An open without a reply may still take the lock. That must not delay the lock further.
-  const bool has_delay =
-      request_.acquire.at_least_ms() != 0 || request_.acquire.lock_delay_ms() != 0;
-  if (link().cluster.open_index != 0 && !has_delay) {
+  // An open without a reply may still take the lock, even after a retry at another node has been
+  // granted and released. No caller hears of that hold, so it must expire soon.
+  const bool expires_soon = request_.acquire.at_least_ms() == 0 &&
+                            request_.acquire.lock_delay_ms() == 0 &&
+                            request_.unconfirmed_ttl_ms() <= kUnheardHoldMsMax;
+  if (link().cluster.open_index != 0 && expires_soon) {
     open.set_open_index(link().cluster.open_index);
     *open.mutable_acquire() = request_.acquire;
     has_acquired_ = true;

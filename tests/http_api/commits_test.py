@@ -29,14 +29,19 @@ class Commits(ApiTest):
         return min(costs)
 
     def test_a_grant_a_failed_try_and_a_release_take_one_commit_each(self) -> None:
-        grants = []
-        self.assertEqual(self.commits(lambda number: grants.append(self.follower.hold(name=f"a{number}"))), 1)
-        self.assertEqual(self.commits(lambda _: self.expect(self.follower.acquire(name="a0"), "409 busy")), 1)
+        grants = [self.follower.hold(name=f"a{number}") for number in range(ROUNDS)]
+        self.assertEqual(self.commits(lambda number: self.follower.hold(name=f"b{number}", ttl_ms=10_000)), 1)
+        self.assertEqual(self.commits(lambda _: self.expect(self.follower.acquire(name="a0", ttl_ms=10_000), "409 busy")), 1)
         self.assertEqual(self.commits(lambda number: self.expect(self.follower.release(grants[number]), "200")), 1)
+
+    def test_an_open_carries_a_long_lease_only_if_it_must_be_confirmed(self) -> None:
+        self.assertEqual(self.commits(lambda number: self.follower.hold(name=f"a{number}", ttl_ms=10_001)), 2)
+        self.assertEqual(self.commits(lambda number: self.follower.hold(name=f"b{number}", confirm_within_ms=10_000)), 1)
 
     def test_an_open_carries_no_delay_because_it_may_commit_after_a_503(self) -> None:
         for delay in ("at_least_ms", "lock_delay_ms"):
-            self.assertEqual(self.commits(lambda number: self.follower.hold(name=f"{delay}{number}", **{delay: 1000})), 2)
+            fields = {"ttl_ms": 10_000, delay: 1000}
+            self.assertEqual(self.commits(lambda number: self.follower.hold(name=f"{delay}{number}", **fields)), 2)
 
     def commits_in_node(self, statement: str) -> float:
         program = f"""

@@ -79,7 +79,7 @@ func (c *connection) field(name string) string {
 }
 
 func lockdCycle(c *connection, number int) {
-	c.post("/v1/leases", fmt.Sprintf(`{"name":"%s","ttl_ms":60000,"secret":"%s%d"}`, c.name, c.name, number), 201)
+	c.post("/v1/leases", fmt.Sprintf(`{"name":"%s","ttl_ms":10000,"secret":"%s%d"}`, c.name, c.name, number), 201)
 	c.post("/v1/leases/release", `{"lease":"`+c.field("lease")+`"}`, 200)
 }
 

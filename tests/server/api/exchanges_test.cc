@@ -154,7 +154,8 @@ class ApiOneCommit : public ::testing::Test, public ApiCluster {
 // ---- From feature level 5 on
 
 TEST_F(ApiOneCommit, AGrantAFailedTryAndAReleaseAreOneRequestEach) {
-  HttpCall& grant = Blocker();
+  HttpCall& grant = Acquire(leader_, R"("name":"a")");
+  ASSERT_EQ(Await(grant), 201);
   EXPECT_EQ(Await(Idempotent(follower_, 0)), 409);
   EXPECT_EQ(Await(Use(follower_, "release", grant)), 200);
   EXPECT_EQ(Await(Use(follower_, "release", grant)), 410);
@@ -178,8 +179,20 @@ TEST_F(ApiOneCommit, AnOpenThatArrivesAfterItsRefusalTakesNoLock) {
   EXPECT_EQ(Await(outdated), 201);
 }
 
+TEST_F(ApiOneCommit, AnOpenThatArrivesAfterItsRetryWasReleasedTakesNoLongLease) {
+  const std::string fields = R"("name":"a","ttl_ms":600000,"secret":"0123456789abcdef")";
+  HttpCall& first = Acquire(follower_, fields);
+  first.is_frozen = true;
+  HttpCall& retry = Acquire(leader_, fields);
+  ASSERT_EQ(Await(retry), 201);
+  ASSERT_EQ(Await(Use(leader_, "release", retry)), 200);
+  Step(first);
+  Pass(100);
+  EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_FREE);
+}
+
 TEST_F(ApiOneCommit, AHangUpAfterALostReplyGivesTheLockBack) {
-  HttpCall& call = Acquire(leader_, R"("name":"a","ttl_ms":600000)");
+  HttpCall& call = Acquire(leader_, R"("name":"a")");
   LoseReply(call);
   ASSERT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_HELD);
   HangUp(call);

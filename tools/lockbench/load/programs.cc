@@ -49,12 +49,14 @@ class LibraryProgram final : public Program {
 
 class HttpProgram final : public Program {
  public:
-  explicit HttpProgram(HostPort address) : address_(std::move(address)) {}
+  // A TTL above the default costs another commit, so only long holds get one.
+  HttpProgram(HostPort address, std::chrono::milliseconds hold)
+      : address_(std::move(address)), ttl_ms_(hold <= std::chrono::seconds(1) ? 10'000 : 30'000) {}
 
   absl::Status Acquire(const std::string& name) override {
     const nlohmann::json request = {{"name", EscapeName(name)},
                                     {"owner", "lockbench"},
-                                    {"ttl_ms", 30'000},  // outlasts the longest --hold
+                                    {"ttl_ms", ttl_ms_},
                                     {"secret", absl::BytesToHexString(sys::RandomBytes(16))}};
     return Call("POST /v1/leases", request.dump());
   }
@@ -118,6 +120,7 @@ class HttpProgram final : public Program {
   }
 
   const HostPort address_;
+  const int ttl_ms_;
   std::optional<Tcp::iostream> stream_;
   std::string body_;  // of the last response
 };
@@ -128,8 +131,8 @@ std::unique_ptr<Program> NewLibraryProgram(ClientOptions options, std::stop_toke
   return std::make_unique<LibraryProgram>(std::move(options), std::move(stop));
 }
 
-std::unique_ptr<Program> NewHttpProgram(HostPort address) {
-  return std::make_unique<HttpProgram>(std::move(address));
+std::unique_ptr<Program> NewHttpProgram(HostPort address, std::chrono::milliseconds hold) {
+  return std::make_unique<HttpProgram>(std::move(address), hold);
 }
 
 }  // namespace lockd::lockbench

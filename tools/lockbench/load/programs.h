@@ -5,6 +5,7 @@
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_PROGRAMS_H_
 #define LOCKD_TOOLS_LOCKBENCH_LOAD_PROGRAMS_H_
 
+#include <chrono>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -30,7 +31,8 @@ class Program {
 [[nodiscard]] std::unique_ptr<Program> NewLibraryProgram(ClientOptions options,
                                                          std::stop_token stop);
 // Uses the HTTP API on one connection, which it dials again after a failure.
-[[nodiscard]] std::unique_ptr<Program> NewHttpProgram(HostPort address);
+[[nodiscard]] std::unique_ptr<Program> NewHttpProgram(HostPort address,
+                                                      std::chrono::milliseconds hold);
 
 }  // namespace lockd::lockbench
 

@@ -207,7 +207,7 @@ Load::Clock::time_point ThreadLoad::RunCycle(Lock& lock, uint64_t key, Clock::ti
 
 std::unique_ptr<Program> ThreadLoad::NewProgram(uint32_t client) const {
   if (!arguments_.api.empty())
-    return NewHttpProgram(arguments_.api[client % arguments_.api.size()]);
+    return NewHttpProgram(arguments_.api[client % arguments_.api.size()], arguments_.hold);
   return NewLibraryProgram(WithLoadSession(arguments_.client), stop_acquires_.get_token());
 }
 
