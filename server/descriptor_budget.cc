@@ -28,6 +28,8 @@ DescriptorBudget ShareDescriptors(uint64_t descriptors, uint64_t client_connecti
   const uint64_t api_claim = std::min(api_connections_wanted, shared / 2);
   budget.client_connections = std::min(client_connections_wanted, shared - api_claim);
   budget.api_connections = std::min(api_connections_wanted, shared - budget.client_connections);
+  budget.client_reserve = std::min(budget.client_connections,
+                                   shared - budget.client_connections - budget.api_connections);
   return budget;
 }
 

@@ -19,6 +19,7 @@ inline constexpr uint64_t kOwnDescriptors = 64;
 
 struct DescriptorBudget {
   uint64_t client_connections = 0;
+  uint64_t client_reserve = 0;    // further connections, for existing sessions
   uint64_t client_lingering = 0;  // refused, and not closed yet
   uint64_t peer_links = 0;        // accepted; as many may linger, and begin TLS
   uint64_t http_connections = 0;  // none without an HTTP port

@@ -69,6 +69,7 @@ net::RunnerOptions MakeRunnerOptions(const Config& config, const DescriptorBudge
   options.client_listen = config.client_listen;
   options.peer_listen = config.peer_listen;
   options.client_limits.connections_max = descriptors.client_connections;
+  options.client_limits.reserve = descriptors.client_reserve;
   options.client_limits.lingering_max = descriptors.client_lingering;
   options.client_limits.connection.output_bytes_max = config.output_bytes_max;
   const node::LinkTimeouts patience = node::LinkTimeoutsFor(config.election_ms_max);

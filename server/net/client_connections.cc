@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/lock.pb.h"
 #include "server/net/listener.h"
+#include "server/node/clients/connection_rank.h"
 
 namespace lockd::net {
 
@@ -21,8 +22,12 @@ ClientConnections::~ClientConnections() {
 }
 
 void ClientConnections::Accept(tcp::socket socket, bool wants_node) {
-  if (*open_sockets_ >= limits_.connections_max + limits_.lingering_max)
-    return;  // closed by its destructor
+  while (*open_sockets_ >= limits_.displacing_from() && !provisional_.empty()) {
+    const std::shared_ptr<FrameConnection> oldest = connections_.at(*provisional_.begin());
+    RefuseProvisional(oldest->id());
+    oldest->Close();  // It must not linger.
+  }
+  if (*open_sockets_ >= limits_.sockets_max()) return;  // closed by its destructor
   if (handshakes_ == nullptr) {
     Admit({std::move(socket)});
     return;
@@ -35,12 +40,7 @@ void ClientConnections::Accept(tcp::socket socket, bool wants_node) {
 
 void ClientConnections::Admit(SecuredSocket socket) {
   pb::Reason reason;
-  if (*open_sockets_ >= limits_.connections_max) {
-    reason.set_code(pb::ERROR_CODE_RESOURCE_EXHAUSTED);
-    reason.set_message(absl::StrCat("this node serves at most ", limits_.connections_max,
-                                    " client connections; try another node, or retry later"));
-  } else if (handshakes_ != nullptr && socket.codec == nullptr &&
-             !handshakes_->settings().accepts_plain) {
+  if (handshakes_ != nullptr && socket.codec == nullptr && !handshakes_->settings().accepts_plain) {
     reason.set_code(pb::ERROR_CODE_PROTOCOL);
     reason.set_message(
         "this node speaks only TLS: set the client's authority, certificate and key options, or "
@@ -58,6 +58,7 @@ void ClientConnections::Admit(SecuredSocket socket) {
     return;
   }
   const uint64_t id = next_id_++;
+  if (!HasRoomFor(node::ConnectionRank::kNew)) provisional_.insert(id);
   node_->OnClientConnected(ConnectionId(id), CredentialsOf(socket));
   if (poller_ == nullptr) poller_ = std::make_shared<SocketPoller>(socket.socket.get_executor());
   auto connection = std::make_shared<FrameConnection>(
@@ -89,6 +90,29 @@ void ClientConnections::Refuse(SecuredSocket socket, const pb::Reason& reason) {
   if (connection->Send(bytes)) connection->CloseWhenSent();
 }
 
+bool ClientConnections::HasRoomFor(node::ConnectionRank rank) const {
+  const size_t undecided =
+      provisional_.size() + (handshakes_ == nullptr ? 0 : handshakes_->in_progress());
+  return *open_sockets_ < limits_.ConnectionsFor(rank) + undecided;
+}
+
+void ClientConnections::RefuseProvisional(uint64_t id) {
+  pb::Reason reason;
+  reason.set_code(pb::ERROR_CODE_RESOURCE_EXHAUSTED);
+  reason.set_message(absl::StrCat("this node serves at most ", limits_.connections_max,
+                                  " client connections; try another node, or retry later"));
+  node::ClientOutput output{.connection = ConnectionId(id), .bytes = {}, .close = true};
+  AppendFrame(output.bytes, {.opcode = Opcode::kReason}, reason);
+  Carry(output);
+  node_->OnClientClosed(output.connection);
+  on_input_();
+}
+
+void ClientConnections::Forget(uint64_t id) {
+  connections_.erase(id);
+  provisional_.erase(id);
+}
+
 void ClientConnections::ResumePaused() {
   while (const std::optional<ConnectionId> id = node_->NextClientToResume()) {
     const auto found = connections_.find(id->value());
@@ -104,10 +128,10 @@ void ClientConnections::Carry(const node::ClientOutput& output) {
   const std::shared_ptr<FrameConnection> connection = found->second;
   const bool sent = output.bytes.empty() || connection->Send(output.bytes);
   if (output.close) {
-    connections_.erase(found);
+    Forget(connection->id());
     connection->CloseWhenSent();
   } else if (!sent) {
-    connections_.erase(found);
+    Forget(connection->id());
     node_->OnClientClosed(output.connection);
     on_input_();
   }
@@ -116,6 +140,7 @@ void ClientConnections::Carry(const node::ClientOutput& output) {
 void ClientConnections::CloseAll() {
   for (auto& [id, connection] : connections_) connection->Close();
   connections_.clear();
+  provisional_.clear();
 }
 
 void ClientConnections::AppendTo(FrameConnections* all) const {
@@ -123,6 +148,13 @@ void ClientConnections::AppendTo(FrameConnections* all) const {
 }
 
 void ClientConnections::OnConnectionFrame(FrameConnection& connection, const FrameView& frame) {
+  if (provisional_.contains(connection.id()) && !node::MayPrecedeNonce(frame.header.opcode)) {
+    if (!HasRoomFor(node::RankOfRequest(frame, node_->database()))) {
+      RefuseProvisional(connection.id());
+      return;
+    }
+    provisional_.erase(connection.id());
+  }
   node_->OnClientFrame(ConnectionId(connection.id()), frame);
   on_input_();
 }
@@ -140,7 +172,7 @@ void ClientConnections::OnConnectionGarbage(FrameConnection& connection,
 
 void ClientConnections::OnConnectionClosed(FrameConnection& connection) {
   const ConnectionId id(connection.id());
-  connections_.erase(connection.id());
+  Forget(connection.id());
   node_->OnClientClosed(id);
   on_input_();
 }

@@ -1,8 +1,12 @@
 // ClientConnections: the client port's sockets, by connection id.
 //
-// Feeds frames into the node and carries its output out. Bounded: above the number of connections
-// allowed, a newcomer gets a reason frame and is closed; a connection whose output does not drain
+// Feeds frames into the node and carries its output out. A connection whose output does not drain
 // is dropped. A connection is paused while the node does not admit its input.
+//
+// A connection above the limit may be that of a holder, which its hello does not show. So it is
+// *provisional* until a request shows its rank. If there is no room for that rank, it gets
+// a reason frame and is closed. Provisional connections do not count towards the limit, and the
+// oldest gives way when sockets run out, so idle ones keep no holder out.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_CLIENT_CONNECTIONS_H_
@@ -15,6 +19,7 @@
 #include <memory>
 #include <vector>
 
+#include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
 #include "protocol/limits.h"
 #include "protocol/net/socket_poller.h"
@@ -31,11 +36,21 @@ namespace lockd::net {
 
 struct ClientLimits {
   size_t connections_max = 10'000;
-  // Refused connections that still linger over their reason frame; more than these are closed
-  // without a word.
+  size_t reserve = 0;  // further connections, for existing sessions
+  // Further sockets, which remain for provisional and refused connections when the reserve is used
+  // up. Beyond these, a socket is closed without a reason frame.
   size_t lingering_max = 64;
   ConnectionLimits connection = {.output_bytes_max = 4 * 1024 * 1024,
                                  .read_bytes_max = kClientFrameBytesMax};
+
+  [[nodiscard]] size_t sockets_max() const { return connections_max + reserve + lingering_max; }
+  // From this many sockets on, a new one displaces a provisional connection or a handshake. The
+  // remaining sockets let a follower dial the relays of holders.
+  [[nodiscard]] size_t displacing_from() const { return sockets_max() - lingering_max / 4; }
+  [[nodiscard]] size_t ConnectionsFor(node::ConnectionRank rank) const {
+    if (rank == node::ConnectionRank::kHolder) return sockets_max();
+    return connections_max + (rank == node::ConnectionRank::kSession ? reserve / 2 : 0);
+  }
 };
 
 class ClientConnections final : public FrameConnectionHandler {
@@ -72,6 +87,9 @@ class ClientConnections final : public FrameConnectionHandler {
   void Admit(SecuredSocket socket);
   [[nodiscard]] node::Credentials CredentialsOf(const SecuredSocket& socket) const;
   void Refuse(SecuredSocket socket, const pb::Reason& reason);
+  [[nodiscard]] bool HasRoomFor(node::ConnectionRank rank) const;
+  void RefuseProvisional(uint64_t id);
+  void Forget(uint64_t id);
 
   const ClientLimits limits_;
   node::Node* const node_;
@@ -82,6 +100,7 @@ class ClientConnections final : public FrameConnectionHandler {
   std::shared_ptr<SocketPoller> poller_;  // created with the first connection
   uint64_t next_id_ = 1;
   absl::flat_hash_map<uint64_t, std::shared_ptr<FrameConnection>> connections_;
+  absl::btree_set<uint64_t> provisional_;
   // Sockets open in all, lingering ones included.
   std::shared_ptr<size_t> open_sockets_ = std::make_shared<size_t>(0);
 };

@@ -75,6 +75,7 @@ class Handshakes {
   void CloseAll();
 
   [[nodiscard]] const TlsSettings& settings() const { return identity_->settings(); }
+  [[nodiscard]] size_t in_progress() const { return attempts_.size(); }
   struct Counts {
     uint64_t completed = 0;
     uint64_t resumed = 0;  // completed with a TLS session ticket

@@ -151,7 +151,7 @@ void NodeRunner::StartTls() {
   const size_t threads = std::clamp<size_t>(std::thread::hardware_concurrency() / 2, 1, 4);
   client_handshakes_ = std::make_unique<Handshakes>(
       identity_.get(),
-      HandshakeLimits{.under_way_max = options_.client_limits.connections_max,
+      HandshakeLimits{.under_way_max = options_.client_limits.displacing_from(),
                       .timeout = options_.handshake_patience,
                       .dial_timeout = options_.handshake_patience,
                       .threads = threads},

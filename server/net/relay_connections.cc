@@ -66,7 +66,7 @@ void RelayConnections::Dial(const node::RelayOutput& output) {
   // The address of a working link needs no name server.
   const std::optional<HostPort> peer_port = peers_->RemoteOf(output.beside);
   const absl::StatusOr<HostPort> parsed = peer_port ? *peer_port : ParseHostPort(output.address);
-  if (!parsed.ok() || *open_sockets_ >= limits_.connections_max) {
+  if (!parsed.ok() || *open_sockets_ >= limits_.ConnectionsFor(output.rank)) {
     Lose(id);
     return;
   }

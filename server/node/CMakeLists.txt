@@ -5,6 +5,7 @@ lockd_library(lockd_node
     status.cc
     clients/client_links.cc
     clients/clients.cc
+    clients/connection_rank.cc
     clients/intake.cc
     clients/relays.cc
     clients/request_router.cc

@@ -39,9 +39,12 @@ class Outbox {
   // What this turn has for peers so far.
   [[nodiscard]] size_t peer_bytes() const { return peer_bytes_; }
 
-  void DialRelay(RelayId relay, std::string address, PeerLinkId beside) {
-    actions_.relays.push_back(
-        {.relay = relay, .address = std::move(address), .beside = beside, .bytes = {}});
+  void DialRelay(RelayId relay, std::string address, PeerLinkId beside, ConnectionRank rank) {
+    actions_.relays.push_back({.relay = relay,
+                               .address = std::move(address),
+                               .beside = beside,
+                               .rank = rank,
+                               .bytes = {}});
   }
   void SendToRelay(RelayId relay, std::string frames) {
     actions_.relays.push_back({.relay = relay, .address = {}, .bytes = std::move(frames)});

@@ -199,11 +199,14 @@ struct PeerOutput {
   std::string bytes;
   bool close = false;
 };
+// Decides who gets a connection above the node's limit (server/net/client_connections.h).
+enum class ConnectionRank : uint8_t { kNew, kSession, kHolder };
 struct RelayOutput {
   RelayId relay;
   std::string address;  // not empty: it is to be dialled; what is sent waits until it is made
   // If not zero, the relay goes to the peer port at the other end of this link, and not to `address`.
   PeerLinkId beside{};
+  ConnectionRank rank = ConnectionRank::kNew;  // of the request that causes the dial
   std::string bytes;
   bool close = false;
 };

@@ -35,6 +35,8 @@ TEST(Limits, ConnectionsAboveTheirNumberAreTurnedAwayWithAReason) {
   for (int i = 0; i < 9 && !refused; ++i) {
     connections.push_back(std::make_unique<RawConnection>(cluster.client_port(0)));
     connections.back()->SendHello();
+    ASSERT_TRUE(connections.back()->Read());
+    connections.back()->SendFrame(Opcode::kStatus, 1, pb::StatusRequest());
     const auto frame = connections.back()->Read();
     refused = !frame || frame->header.opcode == Opcode::kReason;
   }
@@ -46,8 +48,8 @@ TEST(Limits, ConnectionsAboveTheirNumberAreTurnedAwayWithAReason) {
   EXPECT_TRUE(Eventually([&] {
     RawConnection again(cluster.client_port(0));
     again.SendHello();
-    const auto frame = again.Read();
-    return frame && frame->header.opcode == Opcode::kHello;
+    again.SendFrame(Opcode::kStatus, 1, pb::StatusRequest());
+    return again.ReadMessage<pb::StatusReply>(Opcode::kStatus).has_value();
   }));
 }
 

@@ -34,7 +34,8 @@ TEST(DescriptorBudget, TheApiPortAndTheClientPortShareWhatIsLeft) {
   for (uint64_t descriptors = kDescriptorsMin; descriptors < 20'000; descriptors += 7) {
     const DescriptorBudget budget = ShareDescriptors(descriptors, 10'000, true, 8'192);
     EXPECT_LE(budget.client_connections + budget.client_lingering + 3 * budget.peer_links +
-                  budget.http_connections + budget.api_connections + budget.api_spare,
+                  budget.http_connections + budget.api_connections + budget.api_spare +
+                  budget.client_reserve,
               descriptors - kOwnDescriptors)
         << descriptors;
     EXPECT_GE(budget.api_connections, 10u);
@@ -48,6 +49,7 @@ TEST(DescriptorBudget, TheApiPortAndTheClientPortShareWhatIsLeft) {
 TEST(DescriptorBudget, GivesWhatIsWantedWhenThereIsEnough) {
   const DescriptorBudget budget = ShareDescriptors(1'000'000, 10'000);
   EXPECT_EQ(budget.client_connections, 10'000u);
+  EXPECT_EQ(budget.client_reserve, 10'000u);
   EXPECT_EQ(budget.client_lingering, 64u);
   EXPECT_EQ(budget.peer_links, 64u);
 }

@@ -7,6 +7,7 @@
 #include "absl/strings/string_view.h"
 #include "protocol/base/reach.h"
 #include "protocol/opcode.h"
+#include "server/node/clients/connection_rank.h"
 #include "server/state/command.h"
 
 namespace lockd::node {
@@ -61,7 +62,7 @@ bool Relays::Take(ConnectionId client, const FrameView& frame) {
                      .session = {},
                      .target = {}};
   if (!Begin(&request)) return false;  // the router refuses it too
-  const Place place = PlaceOf(client, leader);
+  const Place place = PlaceOf(client, leader, frame);
   Relay& relay = place->second;
   if (!relay.requests.emplace(header.request_id, request).second) {
     links_.Refuse(client, pb::ERROR_CODE_PROTOCOL, "two open requests have the same id");
@@ -94,7 +95,8 @@ bool Relays::Begin(RequestRef* request) {
              context_.options.sessions_per_connection_max;
 }
 
-Relays::Place Relays::PlaceOf(ConnectionId client, const pb::LeaderHint& leader) {
+Relays::Place Relays::PlaceOf(ConnectionId client, const pb::LeaderHint& leader,
+                              const FrameView& request) {
   if (NodeId{leader.node_id()} != leader_) {
     EndAll();
     leader_ = NodeId{leader.node_id()};
@@ -123,7 +125,8 @@ Relays::Place Relays::PlaceOf(ConnectionId client, const pb::LeaderHint& leader)
   hello.set_relayed_address(credentials.address);
   hello.set_relayed_is_encrypted(credentials.is_encrypted);
   hello.set_trace_id(links_.TraceIdOf(client));
-  context_.outbox.DialRelay(id, leader.client_address(), peer_links_.LinkForRelaysTo(leader_));
+  context_.outbox.DialRelay(id, leader.client_address(), peer_links_.LinkForRelaysTo(leader_),
+                            RankOfRequest(request, *context_.database));
   context_.outbox.SendToRelay(id, {.opcode = Opcode::kHello}, hello.SerializeAsString());
   return relays_.emplace(id, Relay{.client = client, .held = {}, .requests = {}}).first;
 }

@@ -74,7 +74,7 @@ class Relays {
   // Counts the request as in flight. Returns false if the client has too many.
   [[nodiscard]] bool Begin(RequestRef* request);
   // Returns the client's relay to `leader`, creating it if necessary.
-  Place PlaceOf(ConnectionId client, const pb::LeaderHint& leader);
+  Place PlaceOf(ConnectionId client, const pb::LeaderHint& leader, const FrameView& request);
   void OnHello(Place place, const FrameView& frame);
   void OnReason(Place place, const FrameView& frame);
   // Closes a relay, fails its pending requests with NOT_LEADER, and pushes NotLeader.

@@ -78,10 +78,15 @@ class Clients : public LoopTest {
 TEST_F(Clients, AboveTheBoundAreToldWhy) {
   const auto first = Connect();
   const auto newcomer = Connect();
+  newcomer->Send(ClientHelloFrame());
+  ASSERT_TRUE(RunUntil([&] { return !newcomer->frames().empty(); }));
+  std::string request;
+  AppendFrame(request, {.opcode = Opcode::kStatus, .request_id = 1}, pb::StatusRequest());
+  newcomer->Send(request);
   ASSERT_TRUE(RunUntil([&] { return newcomer->is_over(); }));
-  ASSERT_EQ(newcomer->frames().size(), 1u);
-  EXPECT_EQ(newcomer->frames()[0].header.opcode, Opcode::kReason);
-  const auto reason = newcomer->frames()[0].As<pb::Reason>();
+  ASSERT_EQ(newcomer->frames().size(), 2u);
+  EXPECT_EQ(newcomer->frames()[1].header.opcode, Opcode::kReason);
+  const auto reason = newcomer->frames()[1].As<pb::Reason>();
   EXPECT_EQ(reason.code(), pb::ERROR_CODE_RESOURCE_EXHAUSTED);
   EXPECT_THAT(reason.message(), HasSubstr("at most 1 client connections"));
 
@@ -90,12 +95,21 @@ TEST_F(Clients, AboveTheBoundAreToldWhy) {
 }
 
 // Otherwise a client that keeps reconnecting could use up any number of sockets.
-TEST_F(Clients, FarAboveTheBoundAreClosedWithoutAWord) {
+TEST_F(Clients, FarAboveTheBoundDisplaceTheOldestWithoutARequest) {
   const auto first = Connect();
-  const auto told = Connect();
+  const auto displaced = Connect();
+  const auto newest = Connect();
+  EXPECT_EQ(*clients_.open_sockets(), 2u);
+  newest->Send(ClientHelloFrame());
+  ASSERT_TRUE(RunUntil([&] { return displaced->is_over() && IsGreeted(3); }));
+  EXPECT_EQ(displaced->frames().size(), 1u);
+}
+
+TEST_F(Clients, AreClosedWithoutAWordIfNoneCanBeDisplaced) {
+  const auto first = Connect();
+  ++*clients_.open_sockets();  // a relay
   const auto untold = Connect();
-  ASSERT_TRUE(RunUntil([&] { return told->is_over() && untold->is_over(); }));
-  EXPECT_EQ(told->frames().size(), 1u);
+  ASSERT_TRUE(RunUntil([&] { return untold->is_over(); }));
   EXPECT_TRUE(untold->frames().empty());
 }
 

@@ -1,0 +1,92 @@
+"""Holders get back into nodes whose --client-connections-max is reached."""
+import contextlib
+import os
+import socket
+import unittest
+from typing import Any
+
+import lockd
+from lockd import lock_pb2 as pb
+from lockd.core import wire
+from nodes import TIMEOUT, SecureCluster, eventually
+from raw_connection import RawConnection
+
+LIMIT = 12
+
+
+class PlainCluster(SecureCluster):
+    has_tls = False
+
+
+class WithTls(unittest.TestCase):
+    CLUSTER = SecureCluster
+
+    def start(self, size: int) -> None:
+        self.cluster = self.CLUSTER(self, size, "--segment-bytes=1MiB", f"--client-connections-max={LIMIT}", "--hello-timeout=10m")
+        self.tls = self.cluster.tls("admin") if self.cluster.has_tls else None
+
+    def dial(self, node: int) -> socket.socket:
+        host, port = self.cluster.endpoints[node].split(":")
+        return self.enterContext(socket.create_connection((host, int(port)), TIMEOUT))
+
+    def call(self, node: int, opcode: int, request: Any) -> Any:
+        """Returns the reply on a new connection, which stays open, or None if the request fails."""
+        with contextlib.suppress(OSError), contextlib.ExitStack() as scope:
+            connection = scope.enter_context(contextlib.closing(RawConnection(scope.enter_context(self.dial(node)), self.tls)))
+            if not isinstance(reply := connection.call(opcode, request), pb.Error):
+                self.enterContext(scope.pop_all())
+                return reply
+        return None
+
+    def fill(self, node: int, opcode: int, request: Any) -> int:
+        """Repeats the request until it fails, and returns how many connections that has added."""
+        return next(count for count in range(3 * LIMIT) if self.call(node, opcode, request) is None)
+
+    def attach_request(self, node: int, lock: bytes = b"") -> Any:
+        """Opens a session, which holds `lock` if that is given."""
+        request = pb.OpenSessionRequest(nonce=os.urandom(16), ttl_ms=600_000, owner_id=b"raw")
+        if lock:
+            request.acquire.CopyFrom(pb.AcquireRequest(name=lock, mode=pb.LOCK_MODE_EXCLUSIVE))
+        reply = self.call(node, wire.OPEN, request)
+        return pb.AttachSessionRequest(session_id=reply.session_id, nonce=request.nonce)
+
+    def test_holders_return_after_a_failover(self) -> None:
+        self.start(3)
+        cluster, leader = self.cluster, self.cluster.leader()
+        client = self.enterContext(lockd.Client([cluster.endpoints[leader], *cluster.endpoints], ttl=TIMEOUT, timeout=TIMEOUT / 2,
+                                                tls=self.tls))
+        lock = client.lock("library")
+        self.enterContext(client.watch("library"))  # It shares the connection.
+        cluster.ask("acquire", "lease", "--ttl=10m", "--lease-file=lease")
+        holder, other = self.attach_request(leader, b"raw"), self.attach_request(leader)
+        survivors = [node for node in range(3) if node != leader]
+        for node in survivors:
+            self.fill(node, wire.STATUS, pb.StatusRequest())
+        cluster.kill(leader)
+        lock.set_value(b"back")
+        for node in survivors:
+            self.fill(node, wire.ATTACH, other)
+        for node in survivors:  # One of them relays.
+            self.assertTrue(eventually(lambda: self.call(node, wire.ATTACH, holder)))
+        cluster.ask("renew", "--lease-file=lease")
+        cluster.ask("release", "--lease-file=lease")
+        lock.release()
+
+    def test_neither_other_sessions_nor_idle_connections_use_up_the_reserve(self) -> None:
+        self.start(1)
+        holder, other = self.attach_request(0, b"raw"), self.attach_request(0)
+        self.assertLessEqual(self.fill(0, wire.STATUS, pb.StatusRequest()), LIMIT - 2)
+        self.assertIn(self.fill(0, wire.ATTACH, other), range(1, LIMIT))
+        self.assertIsNone(self.call(0, wire.OPEN, pb.OpenSessionRequest(nonce=os.urandom(16), ttl_ms=10_000, owner_id=b"new")))
+        self.assertTrue(eventually(lambda: f"at most {LIMIT} client connections" in
+                                   self.cluster.lockctl("lock", "new", "--try", "--timeout=500ms", "--", "true").stderr))
+        for _ in range(100):
+            self.dial(0)
+        self.assertIsNotNone(self.call(0, wire.ATTACH, holder))
+
+
+class WithoutTls(WithTls):
+    CLUSTER = PlainCluster
+
+
+unittest.main()
