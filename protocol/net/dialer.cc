@@ -83,11 +83,14 @@ void Dialer::Start(std::vector<Endpoint> endpoints, const Endpoint& after, OnDon
 
 void Dialer::TryNext() {
   const size_t place = tries_.size();
+  // The oldest retry makes room. The first round stays, because the host may be distant.
+  error_code ignored;
+  if (place >= kTriesMax) tries_[place - kTriesMax + address_count_].close(ignored);
   tcp::socket& socket = tries_.emplace_back(executor_);
   const auto on_connected = [self = shared_from_this(), place](const error_code& error) {
     if (!self->on_done_) return;
-    if (error) {
-      self->OnFailed(place, error);
+    if (error || !self->tries_[place].is_open()) {
+      self->OnFailed(place, error ? error : asio::error::timed_out);
     } else {
       self->OnConnected(place);
     }
@@ -121,7 +124,7 @@ void Dialer::ArmTimer() {
 void Dialer::OnTimeout() {
   if (--options_.rounds <= 0) {
     Finish(asio::error::timed_out, tcp::socket(executor_));
-  } else if (endpoints_.size() + address_count_ > kTriesMax) {
+  } else if (2 * address_count_ > kTriesMax) {
     ArmTimer();
   } else {
     for (size_t i = 0; i < address_count_; ++i) endpoints_.push_back(endpoints_[i]);

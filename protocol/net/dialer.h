@@ -48,7 +48,7 @@ struct DialOptions {
   std::function<boost::system::error_code(const boost::asio::ip::tcp&,
                                           boost::asio::ip::tcp::socket&)>
       open{};
-  // The dial lasts this many timeouts. After each, the addresses are tried again while the earlier
+  // The dial lasts this many timeouts. After each, the addresses are tried again while the first
   // attempts stay open, so a lost packet costs one timeout, and a longer round trip still succeeds.
   int rounds = 1;
   // How many addresses move to the end of the list, so that a retry reaches another host.

@@ -8,8 +8,7 @@
 namespace lockd::node {
 
 LinkTimeouts LinkTimeoutsFor(int64_t election_ms_max) {
-  const int64_t dial_ms_max = std::clamp<int64_t>(election_ms_max * 3 / 4, 300, 1'000);
-  return {.dial_ms = std::clamp<int64_t>(election_ms_max, 200, dial_ms_max),
+  return {.dial_ms = std::clamp<int64_t>(election_ms_max / 6, 100, 1'000),
           .silence_ms = std::clamp<int64_t>(2 * election_ms_max, 1'000, 60'000)};
 }
 
@@ -85,9 +84,10 @@ void DialPolicy::SetRest(Target& target, LocalTime now) {
   if (target.state == State::kUp) target.has_update = false;
   if (!target.has_update) return;
   // Without a minimum delay, two nodes that drop each other's links would redial in a tight loop. A
-  // pending dial is restarted because its SYN may be lost, and the kernel resends after a second.
-  const int64_t after_ms = target.state == State::kDialling ? kAnswerMs : kRestMsMin;
-  target.due = std::min(target.due, target.tried_at + after_ms * kNanosPerMilli);
+  // pending dial may go to an old address, but it may also be about to finish its TLS handshake.
+  target.due =
+      std::min(target.due, target.state == State::kDialling ? AddMs(now, kAnswerMs)
+                                                            : AddMs(target.tried_at, kRestMsMin));
 }
 
 LocalTime DialPolicy::NextWakeup() const {

@@ -46,8 +46,8 @@ class DialPolicy {
   // The range of the backoff between the starts of two dials. Jitter shortens it by up to half.
   static constexpr int64_t kRestMsMin = 20;
   static constexpr int64_t kRestMsMax = 300;
-  // If a dial has had no response for this long, OnPeerUpdate() causes it to be restarted.
-  static constexpr int64_t kAnswerMs = 100;
+  // A dial is restarted if it is still pending this long after OnPeerUpdate().
+  static constexpr int64_t kAnswerMs = 300;
 
   explicit DialPolicy(uint64_t seed) : random_(seed) {}
 

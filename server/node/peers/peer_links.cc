@@ -54,6 +54,12 @@ std::optional<std::vector<NodeId>> SilentMembersIn(const pb::PeerHello& hello) {
   return members;
 }
 
+bool IsPreVote(const raft::Message& message) {
+  const auto* const request = std::get_if<raft::VoteRequest>(&message.body);
+  const auto* const reply = std::get_if<raft::VoteReply>(&message.body);
+  return (request != nullptr && request->pre_vote) || (reply != nullptr && reply->pre_vote);
+}
+
 }  // namespace
 
 void PeerLinks::OnDialed(NodeId peer, PeerLinkId id) {
@@ -278,6 +284,16 @@ void PeerLinks::OnReason(PeerLinkId id, const Link& link, const FrameView& frame
     if (next_at != nullptr) *next_at = now_ + kAlarmMs * kNanosPerMilli;
   }
   outbox_.ClosePeer(id);
+  Forget(id);
+}
+
+// Whatever broke the peer's link has probably stalled this node's too, and at a distance the kernel
+// can take a second longer to give that up. So a new dial starts now, beside the old link.
+void PeerLinks::OnClosed(PeerLinkId id) {
+  const auto place = links_.find(id);
+  if (place == links_.end()) return;
+  const Link& link = place->second;
+  if (!link.is_dialed && link.is_greeted) dial_policy_.OnBroken(link.peer, /*was_greeted=*/true);
   Forget(id);
 }
 
@@ -574,8 +590,15 @@ absl::btree_map<PeerLinkId, PeerLinks::Link>::const_iterator PeerLinks::LinkTo(N
   return found == links_.end() || formation_.ListensTo(peer) ? found : links_.end();
 }
 
+// After an outage, the pre-vote overlaps the exchange of hellos. It binds neither side, and the
+// peer checks this node's hello first.
 void PeerLinks::Send(raft::Message message) {
-  const auto link = LinkTo(message.to);
+  auto link = LinkTo(message.to);
+  if (link == links_.end() && IsPreVote(message) && formation_.ListensTo(message.to)) {
+    link = std::find_if(links_.begin(), links_.end(), [&message](const auto& each) {
+      return each.second.is_dialed && each.second.peer == message.to;
+    });
+  }
   if (link != links_.end()) raft_sender_.Send(std::move(message), link->first, outbox_);
 }
 

@@ -64,7 +64,7 @@ class PeerLinks {
   // The message in the frame, if it is one that counts.
   [[nodiscard]] std::optional<PeerMessage> OnFrame(PeerLinkId link, const FrameView& frame);
   void OnGarbage(PeerLinkId link, const absl::Status& error);
-  void OnClosed(PeerLinkId link) { Forget(link); }
+  void OnClosed(PeerLinkId id);
   // Dialling it was refused. (Zero: an address whose node is not known.)
   void OnRefused(NodeId peer) {
     if (!peer.is_zero() && formation_.addresses().WasDialledAtHome(peer)) refused_.insert(peer);

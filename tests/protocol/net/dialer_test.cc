@@ -1,6 +1,7 @@
 // Dialer against hosts with several addresses: real listeners on the loopback interface.
 #include "protocol/net/dialer.h"
 
+#include <algorithm>
 #include <boost/asio/error.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -64,6 +65,27 @@ TEST_F(Dialling, ReachesTheSecondAddressWhenTheFirstOneRefuses) {
   Dial({Refusing(), good.local_endpoint()}, kLongMs);
   Run();
   EXPECT_EQ(reached_, good.local_endpoint());
+}
+
+TEST_F(Dialling, TriesInEveryRoundWithFewOpenSockets) {
+  tcp::acceptor silent = Listen();
+  Vanish(silent);
+  std::vector<const tcp::socket*> tries;
+  DialOptions options{.timeout = std::chrono::milliseconds(1), .rounds = 20};
+  options.open = [&tries](const tcp& protocol, tcp::socket& socket) {
+    socket.open(protocol);
+    tries.push_back(&socket);
+    EXPECT_TRUE(tries.front()->is_open());
+    EXPECT_LE(std::count_if(tries.begin(), tries.end(), [](auto* each) { return each->is_open(); }),
+              8);
+    return error_code();
+  };
+  dialer_ = std::make_shared<Dialer>(io_.get_executor(), std::make_shared<Names>(), options);
+  dialer_->Start(std::vector{silent.local_endpoint()}, {},
+                 [this](error_code error, tcp::socket) { error_ = error; });
+  Run();
+  EXPECT_EQ(tries.size(), 20u);
+  EXPECT_EQ(error_, error_code(asio::error::timed_out));
 }
 
 TEST_F(Dialling, PrefersTheFirstAddress) {

@@ -114,7 +114,7 @@ TEST_F(Dialling, BeginsAgainWhenThePeerIsThereAndHasNotAnswered) {
   ASSERT_TRUE(IsDialled(1'000));
   policy_.OnPeerUpdate(kPeer);
   EXPECT_FALSE(IsDialled(1'010));  // a response may be in flight
-  EXPECT_EQ(NextDial(), 1'100);
+  EXPECT_EQ(NextDial(), 1'310);
   EXPECT_FALSE(IsDialled(1'900));
   // Only the result of the second dial is reported.
   policy_.OnPeerUpdate(kPeer);
@@ -122,6 +122,15 @@ TEST_F(Dialling, BeginsAgainWhenThePeerIsThereAndHasNotAnswered) {
   EXPECT_FALSE(IsDialled(2'000));
   policy_.OnBroken(kPeer, true);
   EXPECT_TRUE(IsDialled(2'001));
+}
+
+TEST_F(Dialling, LetsAnOldDialFinishItsHandshakeWhenThePeerIsBack) {
+  ASSERT_TRUE(IsDialled(1'000));
+  policy_.OnPeerUpdate(kPeer);
+  EXPECT_FALSE(IsDialled(1'900));
+  EXPECT_FALSE(IsDialled(2'100));
+  policy_.OnConnected(kPeer);
+  EXPECT_FALSE(IsDialled(9'000));
 }
 
 TEST_F(Dialling, IgnoresNewsOfAPeerThatItHasALinkWith) {
@@ -168,8 +177,8 @@ TEST(LinkTimeouts, FollowsTheElectionTimeoutWithinBounds) {
     int64_t silence_ms;
   };
   for (const Row& row :
-       {Row{20, 200, 1'000}, Row{300, 300, 1'000}, Row{600, 450, 1'200}, Row{1'000, 750, 2'000},
-        Row{5'000, 1'000, 10'000}, Row{600'000, 1'000, 60'000}}) {
+       {Row{20, 100, 1'000}, Row{300, 100, 1'000}, Row{600, 100, 1'200}, Row{1'000, 166, 2'000},
+        Row{5'000, 833, 10'000}, Row{600'000, 1'000, 60'000}}) {
     const LinkTimeouts timeouts = LinkTimeoutsFor(row.election_ms_max);
     EXPECT_EQ(timeouts.dial_ms, row.dial_ms);
     EXPECT_EQ(timeouts.silence_ms, row.silence_ms);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,49 @@ TEST(Links, AStrangerMakesRoomAndAMemberDoesNot) {
   }
   env.RunFor(1'000);
   env.ExpectSameState();
+}
+
+TEST(Links, ANodeDialsAgainWhenThePeersOwnLinkBreaks) {
+  NodeEnv env(2);
+  PeerLinkId accepted;
+  size_t dials = 0;
+  env.on_actions = [&](int node, const NodeActions& actions) {
+    if (node != 1) return;
+    dials += actions.dials.size();
+    for (const PeerOutput& output : actions.peers) {
+      constexpr size_t kFlagsOffset = 9;
+      if (!output.bytes.empty() && output.bytes[kFlagsOffset] == kFlagReply) accepted = output.link;
+    }
+  };
+  env.StartAll();
+  env.AwaitLeader();
+  env.RunFor(1'000);
+  dials = 0;
+  env.node(1).OnPeerClosed(accepted);
+  env.RunFor(2'000);
+  EXPECT_EQ(dials, 1u);
+}
+
+TEST(Links, OnlyPreVotesPrecedeThePeersHello) {
+  NodeEnv env(3);
+  env.StartAll();
+  const int leader = env.AwaitLeader();
+  env.Isolate(leader);
+  const PeerLinkId link(999);
+  FrameDecoder sent(kPeerFrameBytesMax);
+  env.on_actions = [&](int /*node*/, const NodeActions& actions) {
+    for (const PeerOutput& output : actions.peers) {
+      if (output.link == link) sent.Feed(output.bytes);
+    }
+  };
+  env.RunFor(200);
+  env.node(leader).OnPeerDialed(env.options(OtherThan(leader)).node_id, link);
+  env.RunFor(1'150);
+  std::set<Opcode> opcodes;
+  for (FrameView frame; sent.Next(&frame) == FrameDecoder::Result::kFrame;) {
+    opcodes.insert(frame.header.opcode);
+  }
+  EXPECT_EQ(opcodes, (std::set{Opcode::kHello, Opcode::kVote}));
 }
 
 // The test sends forged messages in the name of one of three members to a follower.
