@@ -33,6 +33,9 @@ inline constexpr uint64_t kClientFeatureDenials = 4;
 inline constexpr uint64_t kClientFeatureStandby = 8;
 // A follower forwards the requests of this client to the leader, and returns replies and pushes.
 inline constexpr uint64_t kClientFeatureRelay = 16;
+// The client may repeat its hello. The node replies when it knows a leader, or after kLeaderPollMs.
+inline constexpr uint64_t kClientFeatureLeaderPoll = 32;
+inline constexpr int64_t kLeaderPollMs = 500;
 
 // Bits of PeerHello.features: what a node understands beyond its version.
 inline constexpr uint64_t kPeerFeatureDigests = 1;  // digest-report, digest-verdict

@@ -62,6 +62,8 @@ bool ClientLinks::OnFrame(ConnectionId id, const FrameView& frame) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL, "flags and group of a request must be 0");
   } else if (connection.is_parked && !is_hello) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL, kOnlyAHello);
+  } else if (is_hello && (connection.features & kClientFeatureLeaderPoll) != 0) {
+    OnPoll(id, connection);
   } else if (is_hello == connection.is_greeted) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL,
            is_hello ? "received a second hello" : "the first frame must be a hello");
@@ -124,7 +126,38 @@ void ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameVi
   connection.knows_marks = (hello.features() & kClientFeatureMarks) != 0;
   connection.knows_denials = (hello.features() & kClientFeatureDenials) != 0;
   if (connection.wants_relay) connection.name = hello.client_name().substr(0, kClientNameBytesMax);
-  SendHello(id, frame.header.request_id, connection.version, hello.features() & kFeatures);
+  // Until the cluster has formed, a client should send its request, whose error explains the wait.
+  connection.features =
+      hello.features() & (kFeatures | (cluster_id.is_zero() ? 0 : kClientFeatureLeaderPoll));
+  SendHello(id, frame.header.request_id, connection.version, connection.features);
+}
+
+// The client will use the connection like a new one, so nothing may remain of its earlier use.
+void ClientLinks::OnPoll(ConnectionId id, Connection& connection) {
+  if (std::exchange(connection.is_polling, true) || connection.in_flight > 0 ||
+      !connection.sessions.empty()) {
+    Refuse(id, pb::ERROR_CODE_UNAVAILABLE, "a hello was repeated on a connection that is in use");
+    return;
+  }
+  connection.has_relayed_session = false;
+  polls_.push_back({id, AddMs(context_.now, kLeaderPollMs)});
+}
+
+LocalTime ClientLinks::NextPollDue() const {
+  pb::LeaderHint leader;
+  FillLeaderHint(&leader);
+  return leader.client_address().empty() ? polls_.front().until : context_.now;
+}
+
+void ClientLinks::AnswerPolls() {
+  for (size_t i = 0; i < kToldPerTurnMax && has_polls() && NextPollDue() <= context_.now; ++i) {
+    const ConnectionId id = polls_.front().connection;
+    polls_.pop_front();
+    if (Connection* const connection = Find(id)) {
+      connection->is_polling = false;
+      SendHello(id, 0, connection->version, connection->features);
+    }
+  }
 }
 
 void ClientLinks::SendHello(ConnectionId id, uint32_t request_id, uint32_t version,
@@ -213,6 +246,11 @@ size_t ClientLinks::FrameBytesMax(ConnectionId id) const {
 bool ClientLinks::IsParked(ConnectionId id) const {
   const Connection* const connection = Find(id);
   return connection != nullptr && connection->is_parked;
+}
+
+bool ClientLinks::IsPolling(ConnectionId id) const {
+  const Connection* const connection = Find(id);
+  return connection != nullptr && connection->is_polling;
 }
 
 bool ClientLinks::IsSimple(ConnectionId id) const {

@@ -11,7 +11,7 @@
 // another connection. See docs/internals/model.md.
 //
 // A standby hello parks a connection. It then takes nothing but an ordinary hello, and is told when
-// this node begins to serve.
+// this node begins to serve. A repeated ordinary hello is a long poll for a leader.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_CLIENTS_CLIENT_LINKS_H_
@@ -72,6 +72,7 @@ class ClientLinks {
   [[nodiscard]] bool IsOpen(ConnectionId id) const { return Find(id) != nullptr; }
   [[nodiscard]] size_t FrameBytesMax(ConnectionId id) const;
   [[nodiscard]] bool IsParked(ConnectionId id) const;
+  [[nodiscard]] bool IsPolling(ConnectionId id) const;
   // It knows no pushes, and gets each answer from the node that it asked.
   [[nodiscard]] bool IsSimple(ConnectionId id) const;
   // Record and return the units of clean-up of the largest acquire that a connection has sent.
@@ -100,6 +101,13 @@ class ClientLinks {
   // Tells some more of them that this node leads. One call a turn keeps turns short.
   void TellParked();
   [[nodiscard]] bool has_parked_to_tell() const { return tell_from_.has_value(); }
+
+  // -- polls for a leader --
+  // Answers some of the polls that are due.
+  void AnswerPolls();
+  [[nodiscard]] bool has_polls() const { return !polls_.empty(); }
+  // Requires has_polls().
+  [[nodiscard]] LocalTime NextPollDue() const;
 
   // -- who is there; of a relay: its client; of a connection that is gone: nobody --
   [[nodiscard]] const Credentials& CredentialsOf(ConnectionId id) const {
@@ -179,7 +187,9 @@ class ClientLinks {
     bool is_relay = false;  // of another node's client
     bool knows_marks = false;
     bool knows_denials = false;
-    uint32_t version = 0;  // of the protocol, from its last hello
+    bool is_polling = false;
+    uint64_t features = 0;  // in the reply to its ordinary hello
+    uint32_t version = 0;   // of the protocol, from its last hello
     uint32_t in_flight = 0;
     size_t largest_acquire = 0;
     uint32_t binding = 0;                 // of these, how many open or attach a session
@@ -191,6 +201,11 @@ class ClientLinks {
   struct HelloDeadline {
     ConnectionId connection;
     std::optional<LocalTime> at;  // set at the next OnTime
+  };
+
+  struct Poll {
+    ConnectionId connection;
+    LocalTime until;
   };
 
   struct Bound {
@@ -205,6 +220,7 @@ class ClientLinks {
     return const_cast<Connection*>(std::as_const(*this).Find(id));
   }
   void OnHello(ConnectionId id, Connection& connection, const FrameView& frame);
+  void OnPoll(ConnectionId id, Connection& connection);
   void SendHello(ConnectionId id, uint32_t request_id, uint32_t version, uint64_t features);
   // Takes from the hello who the client is. False: it was refused.
   [[nodiscard]] bool Identify(ConnectionId id, const pb::ClientHello& hello, Identity* identity);
@@ -223,6 +239,7 @@ class ClientLinks {
   mutable const Connection* found_ = nullptr;
   absl::flat_hash_map<SessionId, Bound> bound_;
   std::deque<HelloDeadline> hello_deadlines_;  // in order of connecting, hence of deadline
+  std::deque<Poll> polls_;                     // oldest first
   FrameDeadlines<ConnectionId> frame_deadlines_;
   std::deque<SessionBinding> orphans_;
   std::vector<ConnectionId> closed_;

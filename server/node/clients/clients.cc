@@ -36,7 +36,9 @@ Clients::Clients(NodeContext& context, Peers& peers, const DiskSpace& disk_space
 bool Clients::AcceptFrame(ConnectionId connection, const FrameView& frame) {
   context_.budget.Spend(kFrameInstructions + kFrameByteInstructions * frame.payload.size());
   if (links_.OnFrame(connection, frame)) return !relays_.Take(connection, frame);
-  if (frame.header.opcode == Opcode::kHello) connection_quota_.OnHello(connection);
+  if (frame.header.opcode == Opcode::kHello && !links_.IsPolling(connection)) {
+    connection_quota_.OnHello(connection);
+  }
   return false;
 }
 
@@ -148,6 +150,7 @@ void Clients::EndTurn(raft::Index receiving_index) {
   const raft::Raft& raft = *context_.raft;
   freshness_.OnTime(context_.now, raft, std::max(raft.commit_index(), receiving_index));
   if (answers_.has_owed()) answers_.SendOwed();
+  if (links_.has_polls()) links_.AnswerPolls();
   reads_.EndTurn(freshness_.AgeMs(context_.now));
   last_ends_.EndTurn();
   watch_requests_.OnTime(context_.now);
@@ -159,7 +162,8 @@ LocalTime Clients::NextWakeup(Timers timers) const {
   if (timers == Timers::kEveryTurn) {
     const bool has_work = links_.has_parked_to_tell() || links_.has_orphans() ||
                           reads_.has_work() || answers_.has_owed() || intake_.has_paused();
-    return has_work ? context_.now : watches_.NextWakeup();
+    if (has_work) return context_.now;
+    return std::min(watches_.NextWakeup(), links_.has_polls() ? links_.NextPollDue() : kNeverLocal);
   }
   const bool scans = hold_monitor_ && peers_.participates();
   return std::min({links_.NextWakeup(), connection_quota_.NextWakeup(), quota_gate_.NextWakeup(),

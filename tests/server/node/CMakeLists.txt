@@ -51,6 +51,7 @@ lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
     replication/setting_changes_test.cc
     clients/requests/shared_locks_test.cc
     clients/requests/stale_read_test.cc
+    clients/leader_poll_test.cc
     clients/standby_test.cc
     clients/history/node_watch_test.cc
     clients/history/watches_test.cc
