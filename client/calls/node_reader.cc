@@ -128,7 +128,8 @@ void NodeReader::Cancel() {
 
 void NodeReader::KeepConnection() {
   // The hello of a node without a leader would make the next reader look elsewhere.
-  if (options_.kept == nullptr || connection_ == nullptr || hello_.leader.is_zero()) return;
+  if (options_.kept == nullptr || connection_ == nullptr) return;
+  if (hello_.leader.is_zero() || hello_.is_repeated) return;
   options_.kept->Keep(std::exchange(connection_, nullptr), !options_.any_node);
 }
 
@@ -292,6 +293,7 @@ void NodeReader::CarryOut() {
       1};  // Firewalls forget connections that are idle for long.
   const LinkActions actions = std::exchange(actions_, {});
   for (const LinkId link : actions.close) dials_.extract(link).mapped()->Close();
+  for (const LinkId link : actions.poll) dials_.at(link)->Send(RequestEncoder::LeaderPoll());
   for (const Dial& dial : actions.dial) {
     std::shared_ptr<Connection>& connection = dials_[dial.link];
     if (options_.kept != nullptr) {

@@ -5,6 +5,7 @@
 
 #include <lockd/boot_clock.h>
 #include "client/net/kept_connections.h"
+#include "client/session/request_encoder.h"
 #include "protocol/base/text.h"
 
 namespace lockd::client {
@@ -30,6 +31,12 @@ void SessionLinks::CarryOut(const SessionActions& actions) {
   for (const std::string& member : actions.members) {
     const absl::StatusOr<HostPort> address = ParseHostPort(member);
     if (address.ok() && Environment::Get() == nullptr) loop_.names->Prefetch(address->host);
+  }
+  for (const LinkId link : actions.poll) {
+    Entry& entry = entries_.at(link);
+    entry.is_attached = false;
+    if (link == send_link_) to_send_.clear();
+    entry.connection->Send(RequestEncoder::LeaderPoll());
   }
   if (std::exchange(send_link_, actions.send_link) != actions.send_link) to_send_.clear();
   to_send_ += actions.send;
@@ -140,7 +147,7 @@ void SessionLinks::OnBytes(Connection& connection, absl::string_view bytes) {
   Entry& entry = entries_.at(link);
   const LocalTime now = BootClock::Read();
   session_.OnBytes(now, link, bytes);
-  if (entry.turn == nullptr) return owner_.Flush(now);
+  if (entry.is_attached) return owner_.Flush(now);
   const bool is_attached = session_.IsAttachedOn(link);
   credentials_.Follow(connection, is_attached);
   if (is_attached) OnAttached(entry);
@@ -154,6 +161,7 @@ void SessionLinks::OnAttached(Entry& entry) {
   }
   loop_.cluster->set_first_endpoint(session_.finder().found_endpoint());
   loop_.cluster->OnReply(session_.server_address(), session_.attachment().cluster_id);
+  entry.is_attached = true;
   entry.turn = nullptr;
   loop_.dials->Schedule();
 }

@@ -285,7 +285,7 @@ bool SessionFsm::OnPush(LocalTime now, const FrameView& frame) {
     case Opcode::kNotLeader: {
       pb::NotLeader not_leader;
       if (!Parse(frame, &not_leader)) return false;
-      link_.Retry(now, not_leader.leader().client_address());
+      link_.OnLeaderLost(now, not_leader.leader().client_address());
       return true;
     }
     default:

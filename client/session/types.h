@@ -204,8 +204,10 @@ struct Dial {
 struct LinkActions {
   std::vector<LinkId> close;  // no more events are expected from these links
   std::vector<Dial> dial;
+  std::vector<LinkId> poll;  // the driver sends RequestEncoder::LeaderPoll() on these
 
   void Close(LinkId link) {
+    std::erase(poll, link);
     const auto is_unseen = [link](const Dial& pending) { return pending.link == link; };
     if (std::erase_if(dial, is_unseen) == 0) close.push_back(link);
   }

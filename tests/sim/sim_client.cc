@@ -7,6 +7,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "client/session/request_encoder.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/check.h"
 #include "tests/support/acquire_options.h"
@@ -255,6 +256,9 @@ void SimClient::CarryOut(client::SessionActions actions) {
     const LinkId link = network_->Dial(options_.host, HostOf(dial.address), false);
     links_.emplace(dial.link, link);
     fsm_links_.emplace(link, dial.link);
+  }
+  for (const client::LinkId link : actions.poll) {
+    network_->Send(links_.at(link), options_.host, client::RequestEncoder::LeaderPoll());
   }
   if (!actions.send.empty()) {
     const auto found = links_.find(actions.send_link);

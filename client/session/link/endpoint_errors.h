@@ -33,7 +33,8 @@ inline constexpr char kSlowNode[] =
     "did not respond in time (the node is overloaded, or cannot reach the other nodes)";
 inline constexpr char kClosedByNode[] = "closed the connection";
 inline constexpr char kNotLockd[] = "this is not the client port of a lockd node";
-inline constexpr char kNoLeader[] = "knows of no leader";
+inline constexpr char kNoLeader[] =
+    "no leader is known (a majority of the nodes must be up and reach each other)";
 [[nodiscard]] std::string OtherVersion(uint32_t protocol_version);
 // A node that refuses a hello for this reason uses the same words.
 [[nodiscard]] std::string WrongCluster(ClusterId found, ClusterId wanted);

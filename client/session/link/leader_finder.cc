@@ -13,7 +13,9 @@ namespace lockd::client {
 namespace {
 
 constexpr int64_t kRoundMs = 250;
-constexpr int kLongDialsMax = 2;
+constexpr size_t kLongDialsMax = 2;
+constexpr int64_t kPollTimeoutMs = kLeaderPollMs + 1'000;
+constexpr int64_t kRestMsMax = 10'000;
 constexpr int64_t kApproachMsMin = 1'000;
 constexpr int64_t kApproachMsMax = 30'000;
 constexpr size_t kLearnedMax = 32;
@@ -41,7 +43,9 @@ std::optional<NodeHello> ParseHello(const FrameView& frame) {
                    .node = NodeId{hello.node_id()},
                    .leader = NodeId{leader.node_id()},
                    .leader_address = follows ? leader.client_address() : "",
+                   .own_address = follows ? "" : leader.client_address(),
                    .offers_relay = (hello.features() & kClientFeatureRelay) != 0,
+                   .offers_poll = (hello.features() & kClientFeatureLeaderPoll) != 0,
                    .is_parked = (hello.features() & kClientFeatureStandby) != 0,
                    .requests_in_flight_max = hello.requests_in_flight_max(),
                    .open_index = hello.open_index()};
@@ -75,13 +79,26 @@ void LeaderFinder::OnFailure(LocalTime now, absl::string_view hint, int64_t at_l
     has_head_start_ = is_first;
     if (is_first) search_began_at_ = now;
   }
-  if (IsAddress(hint) && dials_.empty()) has_head_start_ = true;
+  const bool is_dialling = dials_.size() > CountOf(Slot::kKept);
+  if (IsAddress(hint) && !is_dialling) has_head_start_ = true;
   if (IsAddress(hint)) hint_ = std::string(hint);
   Learn(hint);
   backoff_ms_ = std::clamp(2 * backoff_ms_, options_.backoff_ms_min, options_.backoff_ms_max);
   const int64_t pause_ns = is_first && !hint_.empty() ? 0 : JitteredNs(backoff_ms_);
   const LocalTime at = now + std::max(pause_ns, at_least_ms * kNanosPerMilli);
-  round_at_ = dials_.empty() ? at : std::min(round_at_, at);
+  round_at_ = is_dialling ? std::min(round_at_, at) : at;
+}
+
+void LeaderFinder::TakeBack(LocalTime now, Found used) {
+  dials_.push_back({.link = used.link,
+                    .address = std::move(used.address),
+                    .slot = Slot::kKept,
+                    .connected_at = now,
+                    .identity = std::move(used.identity),
+                    .decoder = std::move(used.decoder),
+                    .node = used.hello.node,
+                    .hello_ns = used.hello_ns});
+  Keep(now, dials_.back());
 }
 
 void LeaderFinder::Approach(LocalTime now, const std::string& leader) {
@@ -94,11 +111,15 @@ void LeaderFinder::Approach(LocalTime now, const std::string& leader) {
 
 void LeaderFinder::Stop() {
   for (const OpenDial& dial : std::exchange(dials_, {})) actions_.Close(dial.link);
+  answers_.clear();
   hint_.clear();
+  preferred_.clear();
+  awaits_preferred_ = false;
   mode_ = Mode::kIdle;
 }
 
 void LeaderFinder::OnMembers(const std::vector<std::string>& addresses) {
+  members_ = addresses;
   learned_.clear();
   for (const std::string& address : addresses) Learn(address);
 }
@@ -112,11 +133,10 @@ void LeaderFinder::Learn(absl::string_view address) {
 }
 
 void LeaderFinder::Advance(LocalTime now) {
-  std::erase_if(dials_, [&](const OpenDial& dial) {
+  CloseIf([&](const OpenDial& dial) {
     if (now < dial.deadline) return false;
     if (dial.slot == Slot::kLong) NoteSilence(dial);
     if (mode_ == Mode::kSearching) round_at_ = now;
-    actions_.Close(dial.link);
     return true;
   });
   if (now >= round_at_ && !IsPutOff()) StartRound(now);
@@ -139,24 +159,38 @@ void LeaderFinder::StartRound(LocalTime now) {
   const bool is_hint_alone = has_head_start && !hint_.empty();
   // A hint's head start grows, so that a near relay that does not work cannot hide a distant leader.
   round_at_ = AddMs(now, kRoundMs + (is_hint_alone ? backoff_ms_ : 0));
+  const size_t kept = CountOf(Slot::kKept);
+  awaits_preferred_ = is_hint_alone && is_direct_ && kept > 0;
+  if (awaits_preferred_) {
+    preferred_ = hint_;
+    round_at_ += 3 * round_trip_ns_;
+  }
+  for (OpenDial& dial : dials_) {
+    if (dial.is_kept() && dial.deadline == kNeverLocal && !awaits_preferred_) Poll(now, dial);
+  }
+  // One node of a majority hears of any leader.
+  const size_t nodes = std::max({members_.size(), options_.endpoints.size(), size_t{3}});
+  const bool has_enough =
+      has_head_start ? kept > 0 : 2 * kept > nodes && now < AddMs(kept_at_, kRestMsMax);
   const auto dial_next = [&](const std::vector<std::string>& list, size_t& next, Slot slot) {
-    if (!list.empty() && StartDial(now, list[next % list.size()], slot)) ++next;
+    for (size_t left = has_enough ? 0 : list.size(); left > 0; --left, ++next) {
+      const std::string& address = list[next % list.size()];
+      if (Rests(now, address)) continue;
+      if (StartDial(now, address, slot)) ++next;
+      return;
+    }
   };
   if (!is_hint_alone) dial_next(options_.endpoints, next_endpoint_, Slot::kShortEndpoint);
   if (!hint_.empty()) {
-    if (StartDial(now, hint_, Slot::kShortLearned)) hint_.clear();
+    if (Rests(now, hint_) || StartDial(now, hint_, Slot::kShortLearned)) hint_.clear();
   } else if (!has_head_start) {
     dial_next(learned_, next_learned_, Slot::kShortLearned);
   }
 }
 
 bool LeaderFinder::StartDial(LocalTime now, const std::string& address, Slot short_slot) {
-  const auto count = [this](Slot slot) {
-    return std::count_if(dials_.begin(), dials_.end(),
-                         [slot](const OpenDial& dial) { return dial.slot == slot; });
-  };
-  const bool is_long = count(Slot::kLong) < kLongDialsMax;
-  if (!is_long && count(short_slot) > 0) return false;
+  const bool is_long = CountOf(Slot::kLong) < kLongDialsMax;
+  if (!is_long && CountOf(short_slot) > 0) return false;
   dials_.push_back(
       {.link = ++last_link_, .address = address, .slot = is_long ? Slot::kLong : short_slot});
   StartClock(now, dials_.back());
@@ -164,14 +198,23 @@ bool LeaderFinder::StartDial(LocalTime now, const std::string& address, Slot sho
   return true;
 }
 
+// A short dial has less time to connect. It costs no handshake until then, and a new one notices the
+// end of a silence sooner than TCP's retransmission.
 void LeaderFinder::StartClock(LocalTime now, OpenDial& dial) const {
-  int64_t limit_ms = std::min(options_.connect_timeout_ms, kDurationMsMax);
-  if (dial.slot != Slot::kLong) {
-    const int64_t searched_ms = (now - search_began_at_) / kNanosPerMilli;
-    limit_ms = std::min(limit_ms, std::max(kRoundMs, searched_ms / 4));
-  }
   dial.began_at = now;
-  dial.deadline = AddMs(now, limit_ms) + 3 * round_trip_ns_;
+  const int64_t limit_ns = LimitMs(dial) * kNanosPerMilli;
+  dial.deadline =
+      now + (dial.slot == Slot::kLong
+                 ? limit_ns + 3 * round_trip_ns_
+                 : std::max({kRoundMs * kNanosPerMilli, limit_ns / 2, 2 * round_trip_ns_}));
+}
+
+int64_t LeaderFinder::LimitMs(const OpenDial& dial) const {
+  const int64_t limit_ms = std::min(options_.connect_timeout_ms, kDurationMsMax);
+  if (dial.slot == Slot::kLong || (dial.connected_at && IsOfOneMember(dial.address)))
+    return limit_ms;
+  const int64_t searched_ms = (dial.began_at - search_began_at_) / kNanosPerMilli;
+  return std::min(limit_ms, std::max(kRoundMs, searched_ms / 4));
 }
 
 int64_t LeaderFinder::JitteredNs(int64_t ms) {
@@ -186,7 +229,9 @@ void LeaderFinder::PutOff(LinkId link) {
 }
 
 bool LeaderFinder::IsPutOff() const {
-  const auto is_put_off = [](const OpenDial& dial) { return dial.deadline == kNeverLocal; };
+  const auto is_put_off = [](const OpenDial& dial) {
+    return !dial.is_kept() && dial.deadline == kNeverLocal;
+  };
   return std::any_of(dials_.begin(), dials_.end(), is_put_off);
 }
 
@@ -208,8 +253,9 @@ std::string LeaderFinder::OnConnected(LocalTime now, LinkId link, const LinkIden
   dial->identity = identity;
   // A new client has measured no round trip yet, so the connect serves as one.
   const int64_t connect_ns = std::min(now - dial->began_at, kRoundTripNsMax);
-  if (dial->deadline != kNeverLocal && connect_ns > round_trip_ns_) {
-    dial->deadline += 3 * (connect_ns - round_trip_ns_);
+  if (dial->deadline != kNeverLocal) {
+    dial->deadline =
+        AddMs(dial->began_at, LimitMs(*dial)) + 3 * std::max(connect_ns, round_trip_ns_);
   }
   RequestEncoder().Hello(hello, options_.greeting, cluster_id_.value(), identity.access_token,
                          /*wants_relay=*/!options_.any_node);
@@ -222,36 +268,88 @@ std::optional<LeaderFinder::Found> LeaderFinder::OnBytes(LocalTime now, LinkId l
   if (dial == nullptr || !dial->connected_at) return std::nullopt;
   dial->decoder.Feed(bytes);
   FrameView frame;
-  const FrameDecoder::Result result = dial->decoder.Next(&frame);
+  FrameDecoder::Result result = dial->decoder.Next(&frame);
+  // A link that was taken back may still carry replies and pushes.
+  while (result == FrameDecoder::Result::kFrame && dial->is_kept() &&
+         frame.header.opcode != Opcode::kHello && frame.header.opcode != Opcode::kReason) {
+    result = dial->decoder.Next(&frame);
+  }
   if (result == FrameDecoder::Result::kNeedMore) return std::nullopt;
-  if (result == FrameDecoder::Result::kError) errors_.Note(dial->address, kNotLockd);
-  const std::optional<NodeHello> hello =
-      result == FrameDecoder::Result::kFrame ? ReadHello(dial->address, frame) : std::nullopt;
-  if (hello && IsUsable(now, *hello)) {
+  if (result == FrameDecoder::Result::kError) {
+    errors_.Note(dial->address, kNotLockd);
+  } else if (std::optional<NodeHello> hello = ReadHello(dial->address, frame)) {
+    return OnHello(now, *dial, *std::move(hello));
+  }
+  actions_.Close(link);
+  Fail(now, link);
+  return std::nullopt;
+}
+
+std::optional<LeaderFinder::Found> LeaderFinder::OnHello(LocalTime now, OpenDial& dial,
+                                                         NodeHello hello) {
+  const LinkId link = dial.link;
+  hello.is_repeated = dial.is_kept();
+  if (!hello.is_repeated) {
+    dial.node = hello.node;
+    dial.handshake_ns = now - dial.began_at;
+    dial.hello_ns = now - *dial.connected_at;
+  }
+  const bool is_usable = IsUsable(now, hello);
+  if (is_usable && !PrefersLeader(now, dial, hello)) {
+    is_direct_ = hello.own_address == dial.address;
     Found found{.link = link,
-                .address = std::move(dial->address),
-                .hello = *hello,
-                .decoder = std::move(dial->decoder),
-                .handshake_ns = now - dial->began_at,
-                .hello_ns = now - *dial->connected_at,
-                .identity = std::move(dial->identity)};
+                .address = std::move(dial.address),
+                .hello = std::move(hello),
+                .decoder = std::move(dial.decoder),
+                .handshake_ns = dial.handshake_ns,
+                .hello_ns = dial.hello_ns,
+                .identity = std::move(dial.identity)};
     found.decoder.set_frame_bytes_max(kClientFrameBytesMax);
     Choose(link, found.address);
     return found;
   }
-  const std::string leader = hello ? hello->leader_address : "";
-  if (!leader.empty()) errors_.NoteLeaderElsewhere(dial->address, leader);
-  if (hello && leader.empty()) errors_.NoteSilence(dial->address, kNoLeader);
-  actions_.Close(link);
-  Fail(now, link, leader == dial->address ? "" : leader);
+  const std::string& leader = hello.leader_address;
+  if (!leader.empty()) {
+    errors_.NoteLeaderElsewhere(dial.address, leader);
+  } else if (hello.offers_poll) {
+    errors_.Note(dial.address, kNoLeader);
+  } else {
+    errors_.NoteSilence(dial.address, kNoLeader);  // An error of this node explains more.
+  }
+  if (!hello.offers_poll || mode_ != Mode::kSearching || !(is_usable || leader.empty())) {
+    actions_.Close(link);
+    Fail(now, link, leader == dial.address ? "" : leader);
+    return std::nullopt;
+  }
+  dial.deadline = kNeverLocal;
+  if (leader.empty()) Poll(now, dial);
+  if (!hello.is_repeated) Keep(now, dial);
+  if (!leader.empty() && leader != preferred_) {
+    CloseIf([&leader](const OpenDial& other) {
+      return !other.is_kept() && !(other.connected_at && other.address == leader);
+    });
+    answers_[leader] = {.node = hello.leader, .rests_until = kNeverLocal};
+    hint_ = leader;
+    has_head_start_ = true;
+    StartRound(now);
+  }
   return std::nullopt;
+}
+
+// A relay and the later move to the leader cost two handshakes, and take as long as one dial.
+bool LeaderFinder::PrefersLeader(LocalTime now, const OpenDial& dial,
+                                 const NodeHello& hello) const {
+  const std::string& leader = hello.leader_address;
+  return is_direct_ && hello.offers_poll && IsAddress(leader) && leader != dial.address &&
+         (leader != preferred_ || awaits_preferred_ || Rests(now, leader));
 }
 
 bool LeaderFinder::IsUsable(LocalTime now, const NodeHello& hello) const {
   if (options_.any_node || hello.leads()) return true;
   if (mode_ == Mode::kApproaching) return false;
   if (now < AddMs(search_began_at_, options_.relay_after_ms)) return false;
-  return hello.leader_address.empty() ? dials_.size() == 1 : hello.offers_relay;
+  if (!hello.leader_address.empty()) return hello.offers_relay;
+  return !hello.offers_poll && dials_.size() == 1;  // Its error will explain the outage.
 }
 
 std::optional<NodeHello> LeaderFinder::ReadHello(const std::string& address,
@@ -297,12 +395,48 @@ bool LeaderFinder::Choose(LinkId link, absl::string_view address) {
   return true;
 }
 
+// ---- Kept links
+
+void LeaderFinder::Keep(LocalTime now, OpenDial& dial) {
+  dial.slot = Slot::kKept;
+  kept_at_ = now;
+  const bool is_own = IsOfOneMember(dial.address);
+  const int64_t rest_ms =
+      std::clamp((now - search_began_at_) / kNanosPerMilli / 2, kRoundMs, kRestMsMax);
+  answers_[dial.address] = {.node = dial.node,
+                            .rests_until = is_own ? kNeverLocal : AddMs(now, rest_ms)};
+  CloseIf([link = dial.link, node = dial.node](const OpenDial& other) {
+    return other.is_kept() && other.node == node && other.link != link;
+  });
+}
+
+void LeaderFinder::Poll(LocalTime now, OpenDial& dial) {
+  dial.deadline = AddMs(now, kPollTimeoutMs) + std::max(round_trip_ns_, dial.hello_ns);
+  actions_.poll.push_back(dial.link);
+}
+
+// A member that has accepted a connection is busy or frozen, and a second handshake would not help.
+bool LeaderFinder::Rests(LocalTime now, const std::string& address) const {
+  const auto answer = answers_.find(address);
+  const bool has_answered = answer != answers_.end() && now < answer->second.rests_until;
+  return std::any_of(dials_.begin(), dials_.end(), [&](const OpenDial& dial) {
+    return dial.is_kept() ? has_answered && dial.node == answer->second.node
+                          : dial.connected_at && dial.address == address && IsOfOneMember(address);
+  });
+}
+
+bool LeaderFinder::IsOfOneMember(const std::string& address) const {
+  return std::count(members_.begin(), members_.end(), address) == 1;
+}
+
+// ---- All links
+
 void LeaderFinder::NoteSilence() {
   for (const OpenDial& dial : dials_) NoteSilence(dial);
 }
 
 void LeaderFinder::NoteSilence(const OpenDial& dial) {
-  if (dial.deadline == kNeverLocal) return;
+  if (dial.is_kept() || dial.deadline == kNeverLocal) return;
   errors_.NoteSilence(dial.address, dial.connected_at ? kSilentProcess : kNoAnswer);
 }
 
@@ -312,7 +446,21 @@ LeaderFinder::OpenDial* LeaderFinder::Find(LinkId link) {
   return found == dials_.end() ? nullptr : &*found;
 }
 
+size_t LeaderFinder::CountOf(Slot slot) const {
+  const auto has_slot = [slot](const OpenDial& dial) { return dial.slot == slot; };
+  return static_cast<size_t>(std::count_if(dials_.begin(), dials_.end(), has_slot));
+}
+
+void LeaderFinder::CloseIf(absl::FunctionRef<bool(const OpenDial&)> is_unwanted) {
+  std::erase_if(dials_, [&](const OpenDial& dial) {
+    if (!is_unwanted(dial)) return false;
+    actions_.Close(dial.link);
+    return true;
+  });
+}
+
 void LeaderFinder::Forget(LinkId link) {
+  std::erase(actions_.poll, link);
   std::erase_if(dials_, [link](const OpenDial& dial) { return dial.link == link; });
 }
 

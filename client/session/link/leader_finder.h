@@ -7,7 +7,8 @@
 //                                                        ▲                        │
 //                                                        └── the leader's hello ──┘
 //
-// The finder owns a link from its dial to its hello, and then passes it to the caller.
+// The finder owns a link from its dial to a usable hello, and then passes it to the caller. If a node
+// answers but is not usable yet, the finder *keeps* the link, and polls the node for another hello.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_LINK_LEADER_FINDER_H_
@@ -15,10 +16,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/strings/string_view.h"
 #include "client/session/link/endpoint_errors.h"
 #include "client/session/types.h"
@@ -36,12 +39,15 @@ inline constexpr int64_t kRoundTripNsMax = 600 * kNanosPerMilli;
 // The content of a ServerHello.
 struct NodeHello {
   uint32_t version = 0;
-  ClusterId cluster_id;  // zero if the cluster has not formed yet
+  ClusterId cluster_id{};  // zero if the cluster has not formed yet
   NodeId node;
-  NodeId leader;               // zero if the node knows none
-  std::string leader_address;  // empty unless another node leads
+  NodeId leader{};               // zero if the node knows none
+  std::string leader_address{};  // empty unless another node leads
+  std::string own_address{};     // empty unless this node leads
   bool offers_relay = false;
-  bool is_parked = false;  // the hello belongs to a standby connection
+  bool offers_poll = false;
+  bool is_repeated = false;  // the hello is the reply to a poll
+  bool is_parked = false;    // the hello belongs to a standby connection
   uint32_t requests_in_flight_max = 0;
   uint64_t open_index = 0;  // zero unless an open may carry an acquire
 
@@ -57,8 +63,8 @@ class LeaderFinder {
     std::string address;
     NodeHello hello;
     FrameDecoder decoder;      // has the bytes that followed the hello
-    int64_t handshake_ns = 0;  // from the dial to the hello
-    int64_t hello_ns = 0;      // from the connect to the hello
+    int64_t handshake_ns = 0;  // from the dial to the first hello
+    int64_t hello_ns = 0;      // from the connect to the first hello
     LinkIdentity identity;
   };
 
@@ -70,6 +76,8 @@ class LeaderFinder {
   void Start(LocalTime now);
   // Continues the search after a backoff. `hint` is the leader's address, or empty.
   void OnFailure(LocalTime now, absl::string_view hint = {}, int64_t at_least_ms = 0);
+  // Keeps the link of a node that was found, and has lost its leader. Call this after OnFailure.
+  void TakeBack(LocalTime now, Found used);
   // Records that the node that was found has served a request, which resets the backoff.
   void OnServed() { backoff_ms_ = 0; }
   // Dials the leader now and then, while the caller uses a relay.
@@ -108,16 +116,27 @@ class LeaderFinder {
 
  private:
   enum class Mode : uint8_t { kIdle, kSearching, kApproaching };
-  enum class Slot : uint8_t { kLong, kShortEndpoint, kShortLearned };
+  enum class Slot : uint8_t { kLong, kShortEndpoint, kShortLearned, kKept };
   struct OpenDial {
     LinkId link;
     std::string address;
     Slot slot;
     LocalTime began_at{};
-    LocalTime deadline = kNeverLocal;  // kNeverLocal while the dial is put off
+    LocalTime deadline = kNeverLocal;  // kNeverLocal while it is put off, or kept without a poll
     std::optional<LocalTime> connected_at{};
     LinkIdentity identity{};
     FrameDecoder decoder{kHelloFrameBytesMax};
+    // From the first hello:
+    NodeId node{};
+    int64_t handshake_ns = 0;
+    int64_t hello_ns = 0;
+
+    [[nodiscard]] bool is_kept() const { return slot == Slot::kKept; }
+  };
+  // Where an address has led in this search.
+  struct Answer {
+    NodeId node;
+    LocalTime rests_until;
   };
 
   void Advance(LocalTime now);
@@ -126,7 +145,22 @@ class LeaderFinder {
   // Takes a long slot, or else `short_slot`. Returns false if none is free.
   bool StartDial(LocalTime now, const std::string& address, Slot short_slot);
   void StartClock(LocalTime now, OpenDial& dial) const;
+  // Returns the time from the dial to the hello, without the round trips.
+  [[nodiscard]] int64_t LimitMs(const OpenDial& dial) const;
   [[nodiscard]] bool IsPutOff() const;
+  [[nodiscard]] std::optional<Found> OnHello(LocalTime now, OpenDial& dial, NodeHello hello);
+  // Returns true if the leader that this follower names should get its chance before the relay.
+  [[nodiscard]] bool PrefersLeader(LocalTime now, const OpenDial& dial,
+                                   const NodeHello& hello) const;
+  // Closes an older link to the same node, which invalidates `dial`.
+  void Keep(LocalTime now, OpenDial& dial);
+  void Poll(LocalTime now, OpenDial& dial);
+  [[nodiscard]] size_t CountOf(Slot slot) const;
+  // Returns true if a dial to this address would probably reach a node that has a link already.
+  [[nodiscard]] bool Rests(LocalTime now, const std::string& address) const;
+  // Any address but a member's own may be a balancer's, and lead to another node next time.
+  [[nodiscard]] bool IsOfOneMember(const std::string& address) const;
+  void CloseIf(absl::FunctionRef<bool(const OpenDial&)> is_unwanted);
   [[nodiscard]] bool IsUsable(LocalTime now, const NodeHello& hello) const;
   void Fail(LocalTime now, LinkId link, absl::string_view hint = {});
   void Learn(absl::string_view address);
@@ -143,18 +177,24 @@ class LeaderFinder {
   int64_t round_trip_ns_ = 0;
 
   Mode mode_ = Mode::kIdle;
+  std::vector<std::string> members_;
   std::vector<std::string> learned_;
   size_t next_endpoint_ = 0;
   size_t next_learned_ = 0;
   std::vector<OpenDial> dials_;
+  std::map<std::string, Answer> answers_;
+  LocalTime kept_at_;  // when the newest link was kept
   LinkId last_link_;
   std::string found_endpoint_;
   LocalTime search_began_at_;
   LocalTime round_at_;
-  bool has_head_start_ = false;  // the next round dials only one address
-  int64_t backoff_ms_ = 0;       // zero until the first failure since a node has served
-  std::string hint_;             // until it is dialled
-  std::string approached_;       // the leader's address
+  bool has_head_start_ = false;    // the next round dials only one address
+  int64_t backoff_ms_ = 0;         // zero until the first failure since a node has served
+  std::string hint_;               // until it is dialled
+  bool is_direct_ = false;         // the last search has ended at the leader's own address
+  std::string preferred_;          // the last leader that has had a round of its own in this search
+  bool awaits_preferred_ = false;  // that round is not over
+  std::string approached_;         // the leader's address
   int64_t approach_ms_ = 0;
 };
 

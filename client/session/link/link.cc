@@ -76,7 +76,9 @@ LocalTime Link::NextWakeup(const Stake& stake) const {
 // the failure of an idle node. While a reply is late, they tell a slow commit from a silent node.
 LocalTime Link::PingAt(const Stake& stake) const {
   LocalTime at = kNeverLocal;
-  if (timeouts_.grace_ping_ns > 0 && is_attached()) at = pinged_at_ + timeouts_.grace_ping_ns;
+  if (timeouts_.grace_ping_ns > 0 && is_attached()) {
+    at = pinged_at_ + RenewalIntervalNs(timeouts_.grace_ping_ns);
+  }
   const LocalTime since = WaitingSince(stake);
   const auto is_ping = [](const Control& control) { return control.opcode == Opcode::kPing; };
   if (since != kNeverLocal && std::none_of(controls_.begin(), controls_.end(), is_ping)) {
@@ -124,10 +126,7 @@ LocalTime Link::SilentAt(const Stake& stake) const {
 // ---- The connection
 
 void Link::OnBytes(LocalTime now, LinkId link, absl::string_view bytes) {
-  if (link == id_) {
-    if (state_ != State::kSearching) decoder_.Feed(bytes);
-    return;
-  }
+  if (link == id_ && state_ != State::kSearching) return decoder_.Feed(bytes);
   std::optional<LeaderFinder::Found> found = finder_.OnBytes(now, link, bytes);
   if (!found) return FailIfMisconfigured();
   Use(now, link, found->address, found->identity);
@@ -170,6 +169,7 @@ void Link::Use(LocalTime now, LinkId link, absl::string_view address,
 void Link::OnHello(LocalTime now, const NodeHello& hello) {
   node_ = hello.node;
   leader_ = hello.leader;
+  offers_poll_ = hello.offers_poll;
   in_flight_max_ = std::max(hello.requests_in_flight_max, kInFlightMin) - kInFlightMin / 2;
   SetRelayedTo(now, hello.leader_address);
 }
@@ -195,9 +195,9 @@ void Link::SetRoundTrip(int64_t ns) {
 
 void Link::OnDisconnected(LocalTime now, LinkId link, absl::string_view why,
                           Permanence permanence) {
-  if (link != id_) {
+  if (link != id_ || state_ == State::kSearching) {
     finder_.OnClosed(now, link, why, permanence);
-  } else if (state_ != State::kSearching) {
+  } else {
     context_.endpoint_errors.Note(server_address_, why, permanence);
     state_ = State::kSearching;  // There is nothing left to close.
     Retry(now);
@@ -253,6 +253,23 @@ void Link::Retry(LocalTime now, std::string hint, int64_t at_least_ms) {
   finder_.OnFailure(now, hint, at_least_ms);
 }
 
+// A node that names a leader and still cannot attach the session would win every further search.
+// Standbys already are connections to the other nodes.
+void Link::OnLeaderLost(LocalTime now, std::string hint, int64_t at_least_ms) {
+  if (!offers_poll_ || context_.config.has_standbys || !(is_attached() || hint.empty())) {
+    return Retry(now, std::move(hint), at_least_ms);
+  }
+  LeaderFinder::Found used{.link = id_,
+                           .address = server_address_,
+                           .hello = {.node = node_},
+                           .decoder = std::move(decoder_),
+                           .hello_ns = context_.round_trip_ns,
+                           .identity = {.has_fallback = has_fallback_}};
+  state_ = State::kSearching;  // so that Retry closes nothing
+  Retry(now, std::move(hint), at_least_ms);
+  finder_.TakeBack(now, std::move(used));
+}
+
 void Link::NoteSilence() {
   if (state_ != State::kSearching) context_.endpoint_errors.NoteSilence(server_address_, kSlowNode);
   finder_.NoteSilence();
@@ -296,10 +313,18 @@ void Link::SendOpen(LocalTime now, const FirstAcquire& first) {
   open_kind_ = has_acquire || follows_unanswered ? OpenKind::kAfterUnanswered : OpenKind::kPlain;
 }
 
+// A caller limits the interval so that the last answered renewal is recent when an outage begins.
+// That also takes the pings of a grace, and a shorter interval if the replies have far to travel.
+int64_t Link::RenewalIntervalNs(int64_t usual_ns) const {
+  if (context_.config.keep_alive_ms <= 0) return usual_ns;
+  const int64_t limit_ns = timeouts_.keep_alive_ns;
+  return std::min(usual_ns, std::max(limit_ns / 2, limit_ns - 3 * context_.round_trip_ns));
+}
+
 // A keep-alive is due after a third of the TTL, minus a random jitter, so that sessions that were
 // opened together do not stay synchronised.
 void Link::ScheduleKeepAlive(LocalTime sent_at) {
-  const int64_t every_ns = timeouts_.keep_alive_ns;
+  const int64_t every_ns = RenewalIntervalNs(timeouts_.keep_alive_ns);
   const int64_t jitter_ns =
       static_cast<int64_t>(random_.Below(static_cast<uint64_t>(every_ns / 10 + 1)));
   keep_alive_at_ = sent_at + (every_ns - jitter_ns);

@@ -105,6 +105,8 @@ class Link {
   // Disconnects, and searches again after a backoff. `hint` is the leader's address, if known.
   void Retry(LocalTime now, std::string hint, int64_t at_least_ms = 0);
   void Retry(LocalTime now) { Retry(now, relayed_to_); }
+  // The same for a node that responds, but has lost its leader. The search may keep the connection.
+  void OnLeaderLost(LocalTime now, std::string hint, int64_t at_least_ms = 0);
 
   // Requests the end of the session. The caller repeats this after a reconnect.
   void SendClose(LocalTime now);
@@ -148,6 +150,7 @@ class Link {
   void SendKeepAlive(LocalTime now);
   void SendPing(LocalTime now);
   void AskForMembers(LocalTime now);
+  [[nodiscard]] int64_t RenewalIntervalNs(int64_t usual_ns) const;
   void ScheduleKeepAlive(LocalTime sent_at);
   [[nodiscard]] LocalTime PingAt(const Stake& stake) const;
   [[nodiscard]] LocalTime WaitingSince(const Stake& stake) const;
@@ -173,6 +176,7 @@ class Link {
 
   State state_ = State::kSearching;
   LinkId id_;
+  bool offers_poll_ = false;
   bool was_standby_ = false;
   bool awaits_standby_hello_ = false;
   bool relies_on_standbys_ = false;

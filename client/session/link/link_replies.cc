@@ -276,7 +276,7 @@ void Link::OnLeaderError(LocalTime now, const pb::Error& error) {
   const std::string& leader = error.leader().client_address();
   if (!leader.empty()) context_.endpoint_errors.NoteLeaderElsewhere(server_address_, leader);
   const int64_t retry_after_ms = leader.empty() ? error.retry_after_ms() : 0;
-  Retry(now, leader, std::min(retry_after_ms, context_.config.backoff_ms_max));
+  OnLeaderLost(now, leader, std::min(retry_after_ms, context_.config.backoff_ms_max));
 }
 
 }  // namespace lockd::client

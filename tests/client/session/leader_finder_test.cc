@@ -21,10 +21,11 @@ namespace {
 // Runs a finder against nodes whose behaviour a function decides for each dial.
 class FinderWorld {
  public:
-  enum class Does : uint8_t { kNothing, kRefuse, kLead, kRelay, kRedirect, kLackLeader };
+  enum class Does : uint8_t { kNothing, kRefuse, kAccept, kLead, kRelay, kRedirect, kLackLeader };
   struct Node {
     Does does = Does::kNothing;
     int64_t after_ms = 1;
+    uint64_t id = 0;  // If it is set, the node offers polls.
   };
   using Network = std::function<Node(const std::string& address)>;
 
@@ -37,7 +38,7 @@ class FinderWorld {
     found.reset();
     for (const LocalTime end = AddMs(now, ms); !found && now < end; now = AddMs(now, 1)) {
       for (const auto& [link, dial] : std::map(open)) {
-        if (now == AddMs(dial.at, dial.node.after_ms)) Deliver(link, dial.node.does);
+        if (now == AddMs(dial.at, dial.node.after_ms)) Deliver(link, dial.node);
       }
       if (now >= finder.NextWakeup()) finder.OnTime(now);
       EXPECT_GT(finder.NextWakeup(), now);
@@ -45,6 +46,12 @@ class FinderWorld {
       for (const Dial& dial : std::exchange(actions_.dial, {})) {
         open[dial.link] = {now, network(dial.address)};
         dialled.push_back(dial.address);
+      }
+      for (const LinkId link : std::exchange(actions_.poll, {})) {
+        OpenDial& dial = open.at(link);
+        dial.at = now;
+        dial.node.does = polled == Does::kRelay && dial.node.id == 2 ? Does::kLead : polled;
+        dial.node.after_ms = polled == Does::kLackLeader ? kLeaderPollMs : 1;
       }
       open_max = std::max(open_max, open.size());
     }
@@ -60,19 +67,25 @@ class FinderWorld {
     Node node;
   };
 
-  void Deliver(LinkId link, Does does) {
+  void Deliver(LinkId link, const Node& node) {
+    const Does does = node.does;
     if (does == Does::kNothing || found) return;
     if (does == Does::kRefuse) {
       open.erase(link);
       return finder.OnClosed(now, link, "refused", Permanence::kTransient);
     }
-    if (finder.OnConnected(now, link, {}).empty()) return;
+    if (finder.OnConnected(now, link, {}).empty() && node.id == 0) return;
+    if (does == Does::kAccept) return;
     pb::ServerHello hello;
     hello.set_magic(kClientMagic);
     hello.set_version(1);
     hello.set_cluster_id(5);
     hello.set_node_id(does == Does::kLead ? 2 : 1);
     hello.set_features(does == Does::kRedirect ? 0 : kClientFeatureRelay);
+    if (node.id != 0) {
+      hello.set_node_id(node.id);
+      hello.set_features(kClientFeatureRelay | kClientFeatureLeaderPoll);
+    }
     if (does != Does::kLackLeader) {
       hello.mutable_leader()->set_node_id(2);
       hello.mutable_leader()->set_client_address("leader");
@@ -93,6 +106,7 @@ class FinderWorld {
   std::optional<LeaderFinder::Found> found;
   std::map<LinkId, OpenDial> open;
   size_t open_max = 0;
+  Does polled = Does::kLackLeader;  // how the nodes answer polls; node 2 leads if the others relay
   std::vector<std::string> dialled;
 };
 
@@ -162,7 +176,7 @@ TEST(LeaderFinder, DialsLessOftenInALongOutage) {
   world.Run(10'000, All(Does::kNothing));
   world.dialled.clear();
   world.Run(20'000, All(Does::kNothing));
-  EXPECT_EQ(world.dialled.size(), 30u);  // three for each connect timeout
+  EXPECT_EQ(world.dialled.size(), 40u);  // four for each connect timeout
   EXPECT_EQ(world.errors.ToString(), std::string("a: ") + kNoAnswer);
 }
 
@@ -240,6 +254,65 @@ TEST(LeaderFinder, LearnsOnlyAddressesAndOnlyAFew) {
   world.Run(60'000, All(Does::kRefuse));
   EXPECT_GE(world.CountOf("999"), 2);
   EXPECT_EQ(world.CountOf("") + world.CountOf(std::string(1'000, 'x')), 0);
+}
+
+TEST(LeaderFinder, KeepsOneLinkToAMemberWithoutALeader) {
+  FinderWorld world({"a", "b", "c"});
+  const auto network = ByAddress({{"a", {Does::kLackLeader, 1, 1}}, {"b", {Does::kRefuse}}});
+  world.finder.OnMembers({"a", "b", "c"});
+  world.finder.Start(world.now);
+  EXPECT_FALSE(world.Run(60'000, network));
+  EXPECT_THAT(world.errors.ToString(), testing::HasSubstr(std::string("a: ") + kNoLeader));
+  world.polled = Does::kRelay;
+  EXPECT_TRUE(world.Run(502, network));
+  EXPECT_EQ(world.CountOf("a"), 1);
+}
+
+TEST(LeaderFinder, BeginsOneHandshakeWithEachBusyMember) {
+  FinderWorld world({"a", "b", "c"});
+  world.finder.OnMembers({"a", "b", "c"});
+  world.finder.Start(world.now);
+  world.Run(2'000, All(Does::kAccept));
+  EXPECT_THAT(world.dialled, testing::ElementsAre("a", "b", "c"));
+  EXPECT_TRUE(world.Run(10, All(Does::kLead)));
+}
+
+TEST(LeaderFinder, DialsAgainIfAKeptLinkFallsSilent) {
+  FinderWorld world({"a"});
+  world.finder.OnMembers({"a"});
+  world.finder.Start(world.now);
+  world.polled = Does::kNothing;
+  EXPECT_FALSE(world.Run(10, ByAddress({{"a", {Does::kLackLeader, 1, 1}}})));
+  EXPECT_TRUE(world.Run(1'500, All(Does::kLead)));
+  EXPECT_TRUE(world.open.empty());
+}
+
+TEST(LeaderFinder, DialsABalancerUntilAMajorityHasAnswered) {
+  FinderWorld world({"balancer"});
+  world.finder.Start(world.now);
+  world.Run(3'000, ByAddress({{"balancer", {Does::kLackLeader, 1, 1}}}));
+  EXPECT_GE(world.dialled.size(), 5u);
+  EXPECT_EQ(world.open.size(), 1u);
+  world.dialled.clear();
+  world.Run(10'000, ByAddress({{"balancer", {Does::kLackLeader, 1, 3}}}));
+  EXPECT_EQ(world.dialled.size(), 1u);
+  // The nodes may be a minority of a larger cluster.
+  EXPECT_TRUE(world.Run(3'000, All(Does::kLead)));
+}
+
+TEST(LeaderFinder, ADirectClientTriesTheLeaderOnceBeforeItTakesARelay) {
+  for (const Does leader : {Does::kLead, Does::kNothing, Does::kRefuse}) {
+    FinderWorld world({"leader", "a"});
+    world.finder.Start(world.now);
+    ASSERT_TRUE(world.Run(5, All(Does::kLead)));
+    world.polled = Does::kRelay;
+    world.finder.OnFailure(world.now);
+    ASSERT_TRUE(
+        world.Run(300, ByAddress({{"a", {Does::kRelay, 1, 1}}, {"leader", {leader, 100, 2}}})));
+    EXPECT_EQ(world.found->address, leader == Does::kLead ? "leader" : "a");
+    EXPECT_EQ(world.CountOf("a"), 1);
+    EXPECT_TRUE(world.open.empty());
+  }
 }
 
 TEST(LeaderFinder, ApproachesTheLeaderLessAndLessOften) {

@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/session/request_encoder.h"
 #include "client/session/session_fsm.h"
 #include "tests/server/node/node_env.h"
 #include "tests/support/acquire_options.h"
@@ -135,6 +136,8 @@ class ClusterClient {
         Send(dial.link, fsm_.OnConnected(env_.now(), dial.link));
       }
     }
+    for (const LinkId link : actions.poll) Send(link, RequestEncoder::LeaderPoll());
+    happened = happened || !actions.poll.empty();
     Send(actions.send_link, actions.send);
     return Collect(std::move(actions)) || happened;
   }

@@ -65,6 +65,26 @@ TEST_P(SessionDistance, StillLeavesASilentNode) {
   EXPECT_FALSE(AwaitReply(harness));
 }
 
+TEST(SessionRenewals, ALimitedIntervalShrinksWithTheDistanceAndCoversTheGrace) {
+  for (const int64_t round_trip_ms : {0, 100}) {
+    SessionConfig config = SessionHarness::Config();
+    config.ttl_ms = config.grace_ms = 10'000;
+    config.keep_alive_ms = 500;
+    SessionHarness harness(config);
+    harness.Connect();
+    harness.Take<pb::ClientHello>();
+    harness.Advance(round_trip_ms);
+    harness.Hello();
+    harness.Advance(round_trip_ms);
+    harness.OpenReply();
+    harness.Advance(250 - round_trip_ms);
+    EXPECT_EQ(harness.NothingSent(), round_trip_ms == 0);
+    if (round_trip_ms == 0) harness.Advance(250);
+    harness.Take<pb::KeepAliveRequest>();
+    harness.Take<pb::PingRequest>();
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(RoundTrips, SessionDistance,
                          ::testing::Combine(::testing::Values<int64_t>(180, 300, 500),
                                             ::testing::Bool()));
