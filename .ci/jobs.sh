@@ -222,8 +222,10 @@ job_lasting() {
 }
 
 # 10,000 sessions with TLS and standby connections lose their leader, and none loses its lock. Prints how long it took.
+# Neither does any of 800 with default settings. Prints their handshakes.
 job_crowd() {
-  build release operations_test
+  build_programs operations_test
+  unshare --net tests/bench/failover/handshakes.py build/release/bin
   LOCKD_CROWD=10000 build/release/bin/operations_test --gtest_filter='SecureCrowd.WithStandbys*'
 }
 

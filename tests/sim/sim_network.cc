@@ -164,6 +164,7 @@ bool SimNetwork::IsFiltered(HostId dialer, HostId target) const {
 void SimNetwork::Establish(LinkId id) {
   Link& link = links_.at(id);
   link.is_established = true;
+  if (on_stream && !link.is_peer) on_stream(link.sides[0].host, link.sides[1].host);
   if (link.sides[1].hears) HostAt(link.sides[1].host)->OnAccepted(id, link.is_peer);
   scheduler_->After(DelayTo(link, 0), [this, id] {
     const auto found = links_.find(id);

@@ -90,8 +90,14 @@ class SimNetwork {
   // Hears of every whole frame that a node sends to a peer, as it is sent.
   std::function<void(HostId from, HostId to, absl::string_view frame)> on_peer_frame;
 
+  // Hears of every stream that is established.
+  std::function<void(HostId from, HostId to)> on_stream;
+
   // From now on this host reaches no host but the balancer. Heal does not change that.
   void PutBehindBalancer(HostId host, HostId balancer) { balancer_of_[host] = balancer; }
+  [[nodiscard]] bool IsBalancer(HostId host) const {
+    return !balancer_of_.empty() && balancer_of_.begin()->second == host;
+  }
 
   // Frames from and to this host do not come again.
   void ForgetFramesOf(HostId host);

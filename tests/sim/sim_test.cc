@@ -31,6 +31,11 @@ TEST(Simulation, SlowNoSingleFaultCostsALock) {
     EXPECT_GT(RunSeed(SingleFaults::kFirstSeed + i).grants, 100u) << i;
 }
 
+TEST(Simulation, SlowAFailoverCostsFewHandshakes) {
+  for (uint64_t i = 0; i < 8; ++i)
+    EXPECT_GT(RunSeed(SingleFaults::kFirstCountingSeed + i).grants, 100u) << i;
+}
+
 // A fault that no run ever sees proves nothing.
 TEST(Simulation, SlowEveryKindOfFaultIsInjected) {
   FaultCounts faults{};

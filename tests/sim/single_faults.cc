@@ -1,7 +1,9 @@
 #include "tests/sim/single_faults.h"
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -35,12 +37,20 @@ Swarm SingleFaults::SwarmOf(uint64_t seed) {
   swarm.ttl_ms = 10'000;
   swarm.grace_ms = 10'000;
   swarm.rates[static_cast<size_t>(Fault::kConnectionStalled)] = 100;
+  if (seed >= kFirstCountingSeed) {
+    swarm.clients = 12;
+    swarm.balanced_clients = seed % 2 == 0 ? 0 : swarm.clients;
+    swarm.ttl_ms = swarm.grace_ms = 30'000;
+  }
   return swarm;
 }
 
 SingleFaults::SingleFaults(Convergence::Run run, uint64_t seed)
     : run_(std::move(run)),
-      special_(static_cast<Special>((seed - kFirstSeed) % static_cast<uint64_t>(Special::kCount))),
+      is_counting_(seed >= kFirstCountingSeed),
+      special_(is_counting_ ? Special::kNone
+                            : static_cast<Special>((seed - kFirstSeed) %
+                                                   static_cast<uint64_t>(Special::kCount))),
       special_node_(*run_.nodes[run_.random.Below(run_.nodes.size())]) {}
 
 void SingleFaults::Demand() {
@@ -49,6 +59,12 @@ void SingleFaults::Demand() {
   SetLatencies(nullptr);
   run_.network.SetFirewall(special_node_.host(), special_ == Special::kFirewalled);
   AwaitGoodLeader();
+  if (is_counting_) {
+    LimitHandshakes(Kind::kRestart, 4);
+    LimitHandshakes(Kind::kCrash, 4);
+    LimitHandshakes(Kind::kNoLeader, 6);
+    return;
+  }
   for (int i = 0; i < kFaultsPerSeed; ++i) {
     Survive(static_cast<Kind>(run_.random.Below(static_cast<uint64_t>(Kind::kCount))));
   }
@@ -81,6 +97,28 @@ void SingleFaults::Survive(Kind kind) {
               "SuccessorStays: the restart of the leader caused ", elections, " elections");
 }
 
+void SingleFaults::LimitHandshakes(Kind kind, size_t per_client_max) {
+  const auto has = [](const auto& processes, HostId host) {
+    return std::any_of(processes.begin(), processes.end(),
+                       [host](const auto& each) { return each->host() == host; });
+  };
+  size_t handshakes = 0;
+  run_.network.on_stream = [&](HostId from, HostId to) {
+    if (has(run_.nodes, from)) handshakes += 2;  // a relay
+    if (has(run_.nodes, to) && (has(run_.clients, from) || run_.network.IsBalancer(from)))
+      ++handshakes;
+  };
+  Inject(kind, *run_.Leader());
+  AwaitGoodLeader();
+  run_.network.on_stream = nullptr;
+  const std::string report =
+      absl::StrCat("fault ", static_cast<int>(kind), " cost ", run_.clients.size(), " clients ",
+                   handshakes, " handshakes");
+  run_.trace(report);
+  LOCKD_CHECK(handshakes > 0 && handshakes <= per_client_max * run_.clients.size(),
+              "FewHandshakes: ", report);
+}
+
 void SingleFaults::Inject(Kind kind, SimNode& victim) {
   Time duration = kNodeOutage;
   switch (kind) {
@@ -110,6 +148,12 @@ void SingleFaults::Inject(Kind kind, SimNode& victim) {
       SetLatencies(nullptr);
       run_.Wait(kNodeOutage);
       SetLatencies(run_.Leader());
+      break;
+    case Kind::kNoLeader:
+      for (const auto& from : run_.nodes) {
+        for (const auto& to : run_.nodes) run_.network.Block(from->host(), to->host());
+      }
+      duration = 10 * kSeconds;
       break;
     case Kind::kCount:
       LOCKD_UNREACHABLE();

@@ -2,6 +2,7 @@
 //
 // Each seed from kFirstSeed on uses the default timeouts. Half of its clients are behind a balancer.
 // In turn, the seeds have no special node, a distant one, or one behind a firewall, throughout.
+// The seeds from kFirstCountingSeed on instead limit the connections that a failover costs.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SIM_SINGLE_FAULTS_H_
@@ -19,6 +20,7 @@ namespace lockd::sim {
 class SingleFaults {
  public:
   static constexpr uint64_t kFirstSeed = 2'000'000'000;
+  static constexpr uint64_t kFirstCountingSeed = 3'000'000'000;
 
   [[nodiscard]] static Swarm SwarmOf(uint64_t seed);
 
@@ -39,9 +41,12 @@ class SingleFaults {
     kClusterSilence,
     kSlowLeaders,
     kCount,
+    kNoLeader,  // only with the long TTL of a counting seed
   };
 
   void Survive(Kind kind);
+  // Checks the handshakes for each client that the nodes would count with TLS.
+  void LimitHandshakes(Kind kind, size_t per_client_max);
   // Returns when the fault is over.
   void Inject(Kind kind, SimNode& victim);
   // Slows down all links of one node, or of none if `slow` is null.
@@ -50,6 +55,7 @@ class SingleFaults {
   void AwaitGoodLeader();
 
   const Convergence::Run run_;
+  const bool is_counting_;
   const Special special_;
   SimNode& special_node_;  // unless special_ is kNone
 };
