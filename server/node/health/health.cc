@@ -233,9 +233,7 @@ void Health::FindFollowerProblems(Problems* problems) const {
 }
 
 void Health::FindSlowFailover(Problems* problems) const {
-  // By default, `lockctl lock` stops its job 2.5 s after the last reply. The other half is for the
-  // time since that reply, and for finding the new leader.
-  constexpr int64_t kToleratedMs = 1'250;
+  constexpr int64_t kToleratedMs = 1'500;  // the pause for which the manual tells operators to plan
   // An idle cluster writes nothing, so its last syncs say little about its disks now.
   const bool is_idle = context_.now >= AddMs(committed_at_, SlowDisk::kMemoryMs);
   const PeerDelays& delays = peer_links_.delays();

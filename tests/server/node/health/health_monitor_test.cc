@@ -196,7 +196,7 @@ TEST_F(NodeProblems, TheLeaderWarnsIfAFailoverWouldNeedASlowVoter) {
   TestClient(env_, leader_).Open(600'000);
   env_.SetWriteMs(first_, 80);
   EXPECT_EQ(CountReports(leader_, "failover_slow"), 0);
-  env_.SetWriteMs(first_, 200);
+  env_.SetWriteMs(first_, 250);
   env_.RunFor(kNoticedMs);
   EXPECT_EQ(CountReports(leader_, "failover_slow"), 100);
   env_.SetWriteMs(first_, 0);
@@ -204,9 +204,16 @@ TEST_F(NodeProblems, TheLeaderWarnsIfAFailoverWouldNeedASlowVoter) {
   EXPECT_THAT(Codes(leader_), IsEmpty());
 }
 
+TEST_F(NodeProblems, RoundTripsOfATenthOfASecondAreNoProblem) {
+  TestClient(env_, leader_).Open(600'000);
+  for (const int node : {leader_, first_, second_}) env_.SetDistanceMs(node, 30);
+  env_.RunFor(kNoticedMs);
+  EXPECT_EQ(CountReports(leader_, "failover_slow"), 0);
+}
+
 TEST_F(NodeProblems, AnIdleClusterForgetsItsSlowSyncs) {
   TestClient(env_, leader_).Open(10'000);
-  env_.SetWriteMs(first_, 200);
+  env_.SetWriteMs(first_, 250);
   env_.RunFor(kNoticedMs);
   EXPECT_GT(CountReports(leader_, "failover_slow"), 0);
   env_.RunFor(180'000);  // The session expires and is forgotten, which ends all writes.
