@@ -295,7 +295,7 @@ std::optional<LeaderFinder::Found> LeaderFinder::OnHello(LocalTime now, OpenDial
     dial.hello_ns = now - *dial.connected_at;
   }
   const bool is_usable = IsUsable(now, hello);
-  if (is_usable && !PrefersLeader(now, dial, hello)) {
+  if (is_usable && !PrefersLeader(dial, hello)) {
     is_direct_ = hello.own_address == dial.address;
     Found found{.link = link,
                 .address = std::move(dial.address),
@@ -337,11 +337,10 @@ std::optional<LeaderFinder::Found> LeaderFinder::OnHello(LocalTime now, OpenDial
 }
 
 // A relay and the later move to the leader cost two handshakes, and take as long as one dial.
-bool LeaderFinder::PrefersLeader(LocalTime now, const OpenDial& dial,
-                                 const NodeHello& hello) const {
+bool LeaderFinder::PrefersLeader(const OpenDial& dial, const NodeHello& hello) const {
   const std::string& leader = hello.leader_address;
   return is_direct_ && hello.offers_poll && IsAddress(leader) && leader != dial.address &&
-         (leader != preferred_ || awaits_preferred_ || Rests(now, leader));
+         (leader != preferred_ || awaits_preferred_);
 }
 
 bool LeaderFinder::IsUsable(LocalTime now, const NodeHello& hello) const {

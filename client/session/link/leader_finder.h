@@ -150,8 +150,7 @@ class LeaderFinder {
   [[nodiscard]] bool IsPutOff() const;
   [[nodiscard]] std::optional<Found> OnHello(LocalTime now, OpenDial& dial, NodeHello hello);
   // Returns true if the leader that this follower names should get its chance before the relay.
-  [[nodiscard]] bool PrefersLeader(LocalTime now, const OpenDial& dial,
-                                   const NodeHello& hello) const;
+  [[nodiscard]] bool PrefersLeader(const OpenDial& dial, const NodeHello& hello) const;
   // Closes an older link to the same node, which invalidates `dial`.
   void Keep(LocalTime now, OpenDial& dial);
   void Poll(LocalTime now, OpenDial& dial);

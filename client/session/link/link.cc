@@ -130,6 +130,8 @@ void Link::OnBytes(LocalTime now, LinkId link, absl::string_view bytes) {
   std::optional<LeaderFinder::Found> found = finder_.OnBytes(now, link, bytes);
   if (!found) return FailIfMisconfigured();
   Use(now, link, found->address, found->identity);
+  // The credential files may have changed since a kept link was dialled.
+  if (found->hello.is_repeated && !context_.session_id.is_zero()) has_fallback_ = true;
   decoder_ = std::move(found->decoder);
   // A relay's hello covers only a part of the path.
   if (found->hello.leader_address.empty()) fastest_step_ns_ = found->hello_ns;

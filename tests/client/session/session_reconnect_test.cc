@@ -243,5 +243,30 @@ TEST(SessionReconnect, ManyTimesInARowLosesNothing) {
   }
 }
 
+TEST(SessionKeptLink, SkipsOldFramesAndIsReplacedIfItsCredentialsAreDenied) {
+  pb::ServerHello hello;
+  hello.set_magic(kClientMagic);
+  hello.set_version(1);
+  hello.set_features(kClientFeatureLeaderPoll);
+  hello.set_cluster_id(SessionHarness::kCluster);
+  hello.set_node_id(1);
+  hello.mutable_leader()->set_node_id(1);
+  SessionHarness harness;
+  harness.Connect();
+  harness.Take<pb::ClientHello>();
+  harness.Reply(Opcode::kHello, 0, hello);
+  harness.OpenReply();
+  harness.Push(Opcode::kNotLeader, pb::NotLeader());
+  harness.AdvanceToWakeup();
+  harness.Error(Opcode::kKeepAlive, 7, pb::ERROR_CODE_NOT_LEADER);
+  harness.Reply(Opcode::kHello, 0, hello);
+  EXPECT_EQ(harness.dials(), 1u);
+  harness.Error(Opcode::kAttachSession, harness.Take<pb::AttachSessionRequest>().request_id,
+                pb::ERROR_CODE_PERMISSION_DENIED);
+  harness.AdvanceToWakeup();
+  EXPECT_FALSE(harness.session_lost());
+  EXPECT_EQ(harness.dials(), 2u);
+}
+
 }  // namespace
 }  // namespace lockd::client
