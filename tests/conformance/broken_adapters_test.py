@@ -16,6 +16,7 @@ CASES = [
     ("UsesOnlyLeader", "hidden_leader", Rule.FALSE_LOSS),
     ("IgnoresOptions", "grace", Rule.WRONG_RESULT),
     ("IgnoresOptions", "grace_through_follower", Rule.WRONG_RESULT),
+    ("NeverPolls", "no_leader", Rule.WRONG_RESULT),
     ("LogsNothing", "long_wait_warns", Rule.WARNING),
     ("IgnoresOptions", "max_hold", Rule.WRONG_RESULT),
     ("RestartsLimit", "waiter_keeps_its_limit", Rule.LATE),

@@ -267,6 +267,12 @@ class UsesOnlyLeader(Client):
         super().__init__(**options | {"endpoints": list(filter(is_leader, options["endpoints"].split(",")))})
 
 
+class NeverPolls(Client):
+    def __init__(self, **options: Any) -> None:
+        mock.patch("lockd.core.wire.FEATURE_POLL", 0).start()
+        super().__init__(**options)
+
+
 class RefusesRelay(Client):
     def lock(self, **arguments: Any) -> Any:
         if not is_leader(self.options["endpoints"]):

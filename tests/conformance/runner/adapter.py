@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from . import api_ports
 from .verdicts import TIMEOUT, Rule, Violation, poll
 
-OPTIONAL_FEATURES = frozenset({"election", "exit"})  # Even a library may lack these.
+OPTIONAL_FEATURES = frozenset({"election", "exit", "native"})  # Even a library may lack these.
 FEATURES = OPTIONAL_FEATURES | {"at-least", "cancel", "cluster-id", "grace", "jeopardy", "log", "max-hold", "ownership",
                                 "pause", "recovery", "reload", "renewal", "tls"}
 
@@ -48,6 +48,7 @@ class Adapter:
         if self.speaks_http and api_ports.http_proxy:  # The proxy keeps the credentials with which it has started.
             self.unsupported |= {"reload"}
         if self.speaks_http:
+            self.unsupported |= {"native"}
             api_ports.enable()
         if greeting[:1] not in (["ready"], ["ready-http"]) or not self.unsupported <= FEATURES:
             self.stop()

@@ -50,10 +50,15 @@ class Proxy:
     def reconnect(self, *targets: str) -> None:
         self._call("reconnect", targets)
 
+    def accepted(self) -> int:
+        """Returns the number of connections so far."""
+        return self._call("count")
+
     def close(self) -> None:
         self._call("close")
 
-    def _call(self, method: str, targets: Sequence[str] = (), *more: object) -> None:
+    def _call(self, method: str, targets: Sequence[str] = (), *more: object) -> int:
+        accepted = 0
         for port_of in (str, api_ports.address_of) if self._has_api else (str,):
             if method == "hide" and port_of is str and api_ports.http_proxy:
                 continue  # The nodes use this port, and TLS conceals their hello.
@@ -62,5 +67,7 @@ class Proxy:
                 server = _server()
                 assert server.stdin and server.stdout
                 print(json.dumps([port_of(self.address), method, *arguments]), file=server.stdin)
-                if not server.stdout.readline():
+                if not (line := server.stdout.readline()):
                     raise RuntimeError(f"the proxy server exited during '{method}' of {self.address}")
+            accepted += int(line)
+        return accepted

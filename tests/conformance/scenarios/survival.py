@@ -106,6 +106,30 @@ def rolling_restart(run: Run) -> None:
     survive(run, run.cluster.addresses(), lambda: run.group.together(restart_all))
 
 
+@scenario(needs=["native"], cluster=three_nodes, own_cluster=True)
+def no_leader(run: Run) -> None:
+    """A holder keeps its connection to the only node that is up."""
+    survivor = run.group.together(run.cluster.leader)
+
+    def for_other_nodes(action: Callable[[int], None]) -> None:
+        run.group.together(lambda: list(map(action, {0, 1, 2} - {survivor})))
+
+    proxy = run.proxy()
+    proxy.balance(run.cluster.endpoints[survivor])
+    hold = run.client([proxy.address], ttl=4 * TTL).acquire(run.new_lock())
+    for_other_nodes(run.cluster.kill)
+    time.sleep(5)  # The proxy could be a balancer, so a client tries it several times at first.
+    before = proxy.accepted()
+    time.sleep(8)
+    dials = proxy.accepted() - before
+    for_other_nodes(run.cluster.revive)
+    if dials > 12:  # The rule makes about 3, and a dial in each round 32.
+        raise Violation(Rule.WRONG_RESULT, f"{hold} made {dials} connections in 8 s to a node without a leader")
+    run.group.together(run.cluster.leader)
+    hold.expect_held()
+    run.hand_over(hold, run.queue_all(run.rival(), [hold.lock]))
+
+
 @scenario(cluster=TunnelledNode)
 def short_outage(run: Run) -> None:
     """A broken connection and two seconds of silence are no reason to report a loss."""

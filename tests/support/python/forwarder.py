@@ -5,7 +5,8 @@
     link.cut()
 
 As a program, it runs forwarders for another process. It reads one call from each line of its input, as the JSON array
-[address, method, argument...], and writes a line when that is done. The method "start" creates a forwarder.
+[address, method, argument...], and then writes the number of connections that the forwarder has accepted. The method
+"start" creates a forwarder, and "count" does nothing else.
 """
 import collections
 import contextlib
@@ -221,9 +222,9 @@ def main() -> None:
         if method == "start":
             targets, round_trip = arguments
             forwarders[address] = Forwarder(targets, round_trip, address)
-        else:
+        elif method != "count":
             getattr(forwarders[address], method)(*arguments)
-        print(flush=True)
+        print(forwarders[address].accepted, flush=True)
 
 
 if __name__ == "__main__":
