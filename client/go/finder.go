@@ -291,7 +291,7 @@ func (f *finder) keep(l *link, now time.Duration) {
 		until = now + clamp((now-f.startedAt)/2, round, restMax)
 	}
 	f.kept[node], f.rests[l.address] = l, rest{node, until}
-	if twice := 2 * len(f.kept); twice > 3 && twice > len(f.members) && twice > len(f.endpoints) {
+	if twice := 2 * len(f.kept); len(f.members) > 0 && twice > 3 && twice > len(f.members) && twice > len(f.endpoints) {
 		f.onlyHintsUntil = now + restMax // One node of a majority hears of any leader.
 	}
 }

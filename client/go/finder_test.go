@@ -253,6 +253,18 @@ func TestOutageCostsOnlyTheDialsToAMajority(t *testing.T) {
 	}
 }
 
+func TestTwoNodesAreNoMajorityWithoutTheMemberList(t *testing.T) {
+	n := newNetwork(polled("", "c:1"), "a:1", "b:1", "c:1")
+	n.searchInVain(t, 6*time.Second)
+	n.reach = func(address string) *link {
+		if address == "c:1" {
+			return polled(address)(address)
+		}
+		return polled("")(address)
+	}
+	n.find(t, 3*time.Second)
+}
+
 func TestBalancerThatLeadsToTheSameNodeIsDialedEverMoreRarely(t *testing.T) {
 	n := loseLeader(t, "balancer", polled(""))
 	n.learned = nil

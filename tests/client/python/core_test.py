@@ -406,6 +406,13 @@ class CoreTest(unittest.TestCase):
         self.run_for(TTL)
         self.assertEqual((self.dialed(), list(self.links.values()), hold.loss), (["b"], ["b"], ""))
 
+    def test_without_the_member_list_two_nodes_are_no_majority(self) -> None:
+        self.start("balancer")
+        self.backends = itertools.cycle("abc")
+        self.nodes = {"a": polled("a"), "b": polled("b"), "c": polled("c", "c")}
+        self.acquire(2)
+        self.assertEqual(len(self.sent(wire.OPEN, "c")), 1)
+
     def test_a_balancer_is_dialed_ever_more_rarely_while_it_leads_to_the_same_node(self) -> None:
         self.hold_at_a("balancer")
         self.nodes = {"a": polled("a")}

@@ -228,7 +228,7 @@ class LeaderFinder:
         # Any address but a member's own may be a balancer's, and lead to another node next time.
         rest = min(max((now - self._started_at) / 2, _ROUND), _REST_MAX)
         self._rests[link.endpoint] = node, NEVER if self._members.count(link.endpoint) == 1 else now + rest
-        if 2 * len(self._kept_nodes()) > max(len(self._members), len(self._endpoints), 3):
+        if self._members and 2 * len(self._kept_nodes()) > max(len(self._members), len(self._endpoints), 3):
             self._only_hints_until = now + _REST_MAX  # One node of a majority hears of any leader.
 
     def _kept_nodes(self) -> set[int]:

@@ -290,7 +290,8 @@ final class LeaderFinder {
     link.address.restsUntil = isOwn ? NEVER : now + Math.min(Math.max((now - startedAt) / 2, ROUND), REST_MAX);
     // One node of a majority hears of any leader.
     long kept = dials.stream().filter(dial -> dial.keptNode != 0).count();
-    if (2 * kept > Math.max(Math.max(members.size(), endpoints.size()), 3)) onlyHintsUntil = now + REST_MAX;
+    int nodes = Math.max(Math.max(members.size(), endpoints.size()), 3);
+    if (!members.isEmpty() && 2 * kept > nodes) onlyHintsUntil = now + REST_MAX;
   }
 
   private boolean isResting(Address address, long now) {

@@ -109,6 +109,14 @@ public class LeaderFinderTest {
   }
 
   @Test
+  public void withoutTheMemberListTwoNodesAreNoMajority() {
+    Network network = new Network(polled("", "c"), "a", "b", "c");
+    assertNull(network.run(6000, network.finder::search));
+    network.reach = host -> polled(host.equals("c") ? "c" : "").apply(host);
+    assertTrue(network.find(3000).hello.isLeader());
+  }
+
+  @Test
   public void aBalancerThatLeadsToTheSameNodeIsDialedEverMoreRarely() {
     Network network = loseLeader("balancer", polled(""));
     network.finder.onMembers(List.of());
