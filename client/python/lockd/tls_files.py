@@ -61,24 +61,19 @@ def tls_context(authority: File, certificate: File | None = None, key: File | No
         files = _find_files(authority, (certificate, key or certificate) if certificate else ())
         context.load_verify_locations(authority)
         if certificate:
-            context.load_cert_chain(certificate, key, password=None if _has_terminal() else _refuse_passphrase)
+            context.load_cert_chain(certificate, key)
     except (OSError, ValueError) as error:
-        raise ValueError(f"cannot load the TLS files {names}: {_explain(error)}") from error
+        raise ValueError(f"cannot load the TLS files {names}: {_explain(error, key or certificate)}") from error
     context.lockd_files = files
     return context
 
 
-def _has_terminal() -> bool:
-    """Without a terminal, OpenSSL would wait for a passphrase on the program's input."""
-    try:
-        os.close(os.open("/dev/tty", os.O_RDONLY))
-    except OSError:
-        return os.isatty(0)
-    return True
-
-
-def _explain(error: Exception) -> str:
-    return _CAUSES.get(getattr(error, "reason", ""), str(error))
+def _explain(error: Exception, key: File | None) -> str:
+    cause = _CAUSES.get(getattr(error, "reason", ""), str(error))
+    with contextlib.suppress(OSError):  # OpenSSL's error does not show that a passphrase was missing or wrong.
+        if key and b"ENCRYPTED" in read_files(Path(os.fsdecode(key)))[0]:
+            return f"{cause} (the key needs a passphrase)"
+    return cause
 
 
 def _find_files(authority: File, identity: tuple[File, ...]) -> TlsFiles | None:

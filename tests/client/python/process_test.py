@@ -41,6 +41,15 @@ class ProcessTest(unittest.TestCase):
         self.assertEqual((done.returncode, errors), (0, []))
         return done.stdout
 
+    def test_without_a_terminal_a_passphrase_comes_from_the_input(self) -> None:
+        folder = self.cluster.folder / "tls"
+        subprocess.run([BIN / "lockd", "certificates", folder], check=True, capture_output=True)
+        subprocess.run("openssl pkey -in node.key -out secret.key -aes256 -passout pass:sesame".split(), cwd=folder, check=True)
+        files = [folder / name for name in ("authority.crt", "node.crt", "secret.key")]
+        done = subprocess.run([sys.executable, "-c", "import lockd, sys; lockd.tls_context(*sys.argv[1:])", *files],
+                              input=b"sesame\n", capture_output=True, start_new_session=True, timeout=TIMEOUT, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
     def test_examples(self) -> None:
         folder = Path(__file__).resolve().parents[3] / "client/examples/python"
         self.assertRegex(self.run_python(folder / "locked_counter.py", self.cluster.folder / "counter"), "^count 1, ")

@@ -1,4 +1,5 @@
 """The adapter's end of the line protocol, for adapters that are written in Python."""
+import os
 import sys
 import threading
 from collections.abc import Iterator
@@ -49,7 +50,10 @@ class Command(NamedTuple):
 
 
 def read_commands() -> Iterator[Open | Acquire | Command]:
-    for line in sys.stdin:
+    commands = os.fdopen(os.dup(sys.stdin.fileno()))
+    with open(os.devnull) as nothing:  # OpenSSL would read the commands as a key's passphrase.
+        os.dup2(nothing.fileno(), sys.stdin.fileno())
+    for line in commands:
         match line.split():
             case ["open", client, endpoints, ttl_ms, timeout_ms, *rest]:
                 ca, certificate, key, token_file = (None if file == "-" else file for file in rest[:4])
