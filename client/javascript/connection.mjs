@@ -5,7 +5,7 @@ import {Agent} from "node:https";
 import {resolve} from "node:path";
 import {createSecureContext} from "node:tls";
 import {isDeepStrictEqual} from "node:util";
-import {failure, refusePasswords, send, stopwatch} from "./lockd.mjs";
+import {failure, refusePasswords, send, stopwatch, withoutPassword} from "./lockd.mjs";
 import {check} from "./request.mjs";
 
 /** @import {Cluster, Send} from "./lockd.mjs" */
@@ -23,8 +23,8 @@ const entries = (list) => String(list ?? "").split(",").map((entry) => entry.tri
 /** @type {(given: string | readonly string[] | undefined) => string[]} */
 export function parseEndpoints(given) {
   const urls = entries(given).map((url) => url.replace(/\/+$/, ""));
-  refusePasswords(urls);
   const wrong = urls.length === 0 ? given ?? "" : urls.find((url) => !/^https?:\/\//.test(url) || !URL.canParse(url));
+  refusePasswords(wrong === undefined ? urls.map(withoutPassword) : urls); // A comma may have split a password.
   check(wrong === undefined, `endpoints or LOCKD_ENDPOINTS must be URLs of the HTTP API, such as http://node1:7423, not "${wrong}"`);
   return urls;
 }
@@ -174,7 +174,8 @@ export function connection(given, log) {
   check(!accessToken || !/[\0\r\n]/.test(accessToken.trim()), "accessToken must be one line of text; to read a file, use tokenFile");
   const headers = new Headers(accessToken ? {Authorization: `Bearer ${accessToken.trim()}`} : {});
   const init = /** @type {RequestInit} */ ({headers, dispatcher});
-  const plain = endpoints.find((url) => !url.startsWith("https:"));
+  if (!caFile && !certFile && !tls && !dispatcher) refusePasswords(endpoints);
+  const plain = endpoints.map(withoutPassword).find((url) => !url.startsWith("https:"));
   if (!caFile && !certFile && !tls && !tokenFile) {
     if (accessToken && plain) log(`lockd: the access token is sent unencrypted to ${plain}; use https://`);
     return {endpoints, init};

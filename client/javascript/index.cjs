@@ -66,6 +66,7 @@ var import_node_https = __toESM(require("node:https"), 1);
 var import_node_os = __toESM(require("node:os"), 1);
 var import_consumers = require("node:stream/consumers");
 var import_promises = require("node:timers/promises");
+var import_node_url = require("node:url");
 var USABLE = 0.9;
 var REACHED = 0.6;
 var CONFIRM_MS = 1e4;
@@ -82,6 +83,7 @@ var BACKGROUND_MS = 15e3;
 var OPTIONAL = ["confirm_within_ms", "poll_ms"];
 var failure = (code, message, cause) => Object.assign(new Error(message, { cause }), { code });
 var outage = (problem, cause) => failure("unavailable", `no lockd node replied in time${problem ? `: ${problem}` : ""}`, cause);
+var withoutPassword = (endpoint) => String(endpoint).replace(/^(https?:\/\/)[^/?#\\]*@/, "$1");
 function refusePasswords(endpoints) {
   const hasPassword = endpoints.some((url) => url.includes("@") && !(URL.canParse(url) && /^https?:\/\/[^/@]+\//.test(url)));
   if (hasPassword) throw failure("invalid", "an endpoint cannot contain a user name or password; use a certificate or an access token");
@@ -133,7 +135,8 @@ async function sendDirectly(url, init, address, agent) {
     init
   ), { protocol, host, hostname: hostname2 } = new URL(url);
   if (dispatcher) return dispatch(url, init, address ?? hosts.get(hostname2)?.addresses[0].address);
-  const options = { ...address && { hostname: address }, method, headers: { ...Object.fromEntries(headers), host }, signal, lookup };
+  const { auth } = (0, import_node_url.urlToHttpOptions)(new URL(init.endpoint ?? url));
+  const options = { ...address && { hostname: address }, method, headers: { ...Object.fromEntries(headers), host }, signal, lookup, auth };
   const response = await new Promise((resolve2, reject) => {
     const request = (protocol === "https:" ? import_node_https.default : import_node_http.default).request(url, { ...options, agent: agent ?? false }, resolve2);
     if (agent) request.on("socket", (socket) => request.reusedSocket || init.onDial?.(socket));
@@ -153,8 +156,12 @@ async function send(url, init, round, agent) {
     return isStale ? sendDirectly(url, init, void 0, agent) : sendByName();
   }
   const first = sendByName();
-  if (agent || !url.endsWith("/renew")) return first;
-  const second = (0, import_promises.setTimeout)(LOOKUP_MS, name, { signal: init.signal }).then(lookUp).then(({ isStale }) => isStale ? sendDirectly(url, init) : first).then((response) => response.ok ? response : first);
+  if (agent || !/\/leases\/(renew|release)$/.test(url)) return first;
+  const sendCopy = () => {
+    init.onCopy?.();
+    return sendDirectly(url, init);
+  };
+  const second = (0, import_promises.setTimeout)(LOOKUP_MS, name, { signal: init.signal }).then(lookUp).then(({ isStale }) => isStale ? sendCopy() : first).then((response) => response.ok ? response : first);
   return Promise.any([first, second]).catch(() => first);
 }
 function uncached(given, round) {
@@ -179,10 +186,11 @@ async function call(cluster, path, body, limit, stop) {
   const wait = (attempt, ms) => Promise.race([attempt, (0, import_promises.setTimeout)(Math.max(0, Math.min(ms, limit - elapsed())), null, { signal }).catch(() => {
   })]);
   let reached;
-  let reply, lastError, problem = "", attempts = 0, unsent = 0;
+  let reply, lastError, problem = "", attempts = 0, unsent = 0, copies = 0;
+  const onCopy = () => copies++;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch();
-    const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
+    const endpoint = cluster.endpoints[node % cluster.endpoints.length], url = `${withoutPassword(endpoint)}/v1/${path}`;
     const own = new AbortController();
     open.add(own);
     const onDial = (socket) => mayOverlap && dialling.add(own) && socket.once("secureConnect", () => {
@@ -191,7 +199,7 @@ async function call(cluster, path, body, limit, stop) {
       reached = { attempt, age: stopwatch() };
     });
     const round = Math.ceil(number / cluster.endpoints.length);
-    const request = { ...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, onDial };
+    const request = { ...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, endpoint, onDial, onCopy };
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
       const { status, ok } = response;
       const isTemporary = status >= 500 || status === 408 || body?.lease && [404, 421, 429].includes(status);
@@ -221,7 +229,7 @@ async function call(cluster, path, body, limit, stop) {
   for (const own of open) own.abort();
   if (body && attempts > unsent) sent.add(body);
   if (!reply) throw stop?.reason ?? outage(problem, lastError);
-  if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), { attempts: attempts - unsent });
+  if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), { attempts: attempts + copies - unsent });
   return reply;
 }
 async function findNode(cluster, limit, stop) {
@@ -336,7 +344,8 @@ async function undo(cluster, body, grant) {
 }
 async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased, isUnused } = {}) {
   const { wait_ms = 0 } = request, waited = stopwatch(), ended = new AbortController();
-  refusePasswords(cluster.endpoints.map(String));
+  refusePasswords(cluster.endpoints.map(cluster.send || /** @type {Extras} */
+  cluster.init?.dispatcher ? withoutPassword : String));
   if (!(cluster.ttl_ms > 0)) throw new TypeError("cluster.ttl_ms must be a positive number, such as 10000");
   if ("ttl_ms" in request || "secret" in request) throw new TypeError("omit ttl_ms and secret; set cluster.ttl_ms");
   if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");
@@ -440,8 +449,8 @@ var TRUST_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex");
 var entries = (list) => String(list ?? "").split(",").map((entry) => entry.trim()).filter(Boolean);
 function parseEndpoints(given) {
   const urls = entries(given).map((url) => url.replace(/\/+$/, ""));
-  refusePasswords(urls);
   const wrong = urls.length === 0 ? given ?? "" : urls.find((url) => !/^https?:\/\//.test(url) || !URL.canParse(url));
+  refusePasswords(wrong === void 0 ? urls.map(withoutPassword) : urls);
   check(wrong === void 0, `endpoints or LOCKD_ENDPOINTS must be URLs of the HTTP API, such as http://node1:7423, not "${wrong}"`);
   return urls;
 }
@@ -566,7 +575,8 @@ function connection(given, log) {
     /** @type {RequestInit} */
     { headers, dispatcher }
   );
-  const plain = endpoints.find((url) => !url.startsWith("https:"));
+  if (!caFile && !certFile && !tls && !dispatcher) refusePasswords(endpoints);
+  const plain = endpoints.map(withoutPassword).find((url) => !url.startsWith("https:"));
   if (!caFile && !certFile && !tls && !tokenFile) {
     if (accessToken && plain) log(`lockd: the access token is sent unencrypted to ${plain}; use https://`);
     return { endpoints, init };

@@ -8,9 +8,11 @@ import https from "node:https";
 import os from "node:os";
 import {text} from "node:stream/consumers";
 import {setImmediate, setTimeout as sleep} from "node:timers/promises";
+import {urlToHttpOptions} from "node:url";
 
 /** @typedef {(socket: import("node:net").Socket) => unknown} OnDial */
-/** @typedef {RequestInit & {headers: Headers, signal: AbortSignal, dispatcher?: unknown, onDial?: OnDial}} Attempt */
+/** @typedef {{dispatcher?: unknown, endpoint?: string, onDial?: OnDial, onCopy?: () => unknown}} Extras */
+/** @typedef {RequestInit & Extras & {headers: Headers, signal: AbortSignal}} Attempt */
 /** @typedef {{addresses: dns.LookupAddress[], age: () => number, error?: unknown, pending?: Promise<unknown>}} Host */
 /** @typedef {(url: string, init: Attempt, round: number, agent?: https.Agent) => Promise<Response>} Send */
 /** @typedef {{last?: number, problem?: string, unanswered?: number, renewal_ms?: number, queues?: Map<string, Set<AbortController>>}} State */
@@ -42,7 +44,10 @@ export const failure = (code, message, cause) => Object.assign(new Error(message
 /** @type {(problem?: string, cause?: unknown) => Error} */
 const outage = (problem, cause) => failure("unavailable", `no lockd node replied in time${problem ? `: ${problem}` : ""}`, cause);
 
-/** @type {(endpoints: string[]) => void} Errors and warnings quote the endpoints. */
+/** @type {(endpoint: string) => string} Errors and warnings quote URLs. */
+export const withoutPassword = (endpoint) => String(endpoint).replace(/^(https?:\/\/)[^/?#\\]*@/, "$1");
+
+/** @type {(endpoints: string[]) => void} `fetch` cannot send a password in a URL. */
 export function refusePasswords(endpoints) {
   const hasPassword = endpoints.some((url) => url.includes("@") && !(URL.canParse(url) && /^https?:\/\/[^/@]+\//.test(url)));
   if (hasPassword) throw failure("invalid", "an endpoint cannot contain a user name or password; use a certificate or an access token");
@@ -114,7 +119,8 @@ async function dispatch(url, init, address) {
 async function sendDirectly(url, init, address, agent) {
   const {dispatcher, method, headers, body, signal} = /** @type {any} */ (init), {protocol, host, hostname} = new URL(url);
   if (dispatcher) return dispatch(url, init, address ?? hosts.get(hostname)?.addresses[0].address);
-  const options = {...(address && {hostname: address}), method, headers: {...Object.fromEntries(headers), host}, signal, lookup};
+  const {auth} = urlToHttpOptions(new URL(init.endpoint ?? url));
+  const options = {...(address && {hostname: address}), method, headers: {...Object.fromEntries(headers), host}, signal, lookup, auth};
   const response = await new Promise((resolve, reject) => {
     const request = (protocol === "https:" ? https : http).request(url, {...options, agent: agent ?? false}, resolve);
     if (agent) request.on("socket", (socket) => request.reusedSocket || init.onDial?.(socket));
@@ -129,7 +135,7 @@ async function sendDirectly(url, init, address, agent) {
 /**
  * Sends one attempt. Without an `agent`, it prefers `fetch` or the dispatcher, which know the program's CAs and proxies.
  * But they need a look-up, and always take the first address that accepts a connection, even a frozen one. So even rounds
- * take the addresses in turn, and a renewal that waits for a look-up is also sent to a known address.
+ * take the addresses in turn, and a renewal or release that waits for a look-up is also sent to a known address.
  * @type {Send}
  */
 export async function send(url, init, round, agent) {
@@ -142,9 +148,13 @@ export async function send(url, init, round, agent) {
     return isStale ? sendDirectly(url, init, undefined, agent) : sendByName();
   }
   const first = sendByName();
-  if (agent || !url.endsWith("/renew")) return first;
+  if (agent || !/\/leases\/(renew|release)$/.test(url)) return first;
+  const sendCopy = () => {
+    init.onCopy?.();
+    return sendDirectly(url, init);
+  };
   const second = sleep(LOOKUP_MS, name, {signal: init.signal}).then(lookUp)
-    .then(({isStale}) => (isStale ? sendDirectly(url, init) : first)).then((response) => (response.ok ? response : first));
+    .then(({isStale}) => (isStale ? sendCopy() : first)).then((response) => (response.ok ? response : first));
   return Promise.any([first, second]).catch(() => first);
 }
 
@@ -184,10 +194,11 @@ export async function call(cluster, path, body, limit, stop) {
   const wait = (/** @type {Promise<unknown>} */ attempt, /** @type {number} */ ms) =>
     Promise.race([attempt, sleep(Math.max(0, Math.min(ms, limit - elapsed())), null, {signal}).catch(() => {})]);
   let /** @type {{attempt: Promise<unknown>, age: () => number} | undefined} the last handshake */ reached;
-  let /** @type {any} */ reply, lastError, problem = "", attempts = 0, unsent = 0;
+  let /** @type {any} */ reply, lastError, problem = "", attempts = 0, unsent = 0, copies = 0;
+  const onCopy = () => copies++;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch(); // A lease counts from the moment at which its request was sent.
-    const url = `${cluster.endpoints[node % cluster.endpoints.length]}/v1/${path}`;
+    const endpoint = cluster.endpoints[node % cluster.endpoints.length], url = `${withoutPassword(endpoint)}/v1/${path}`;
     const own = new AbortController(); // In Node.js 18, `fetch` warns if a hundred requests have shared a signal.
     open.add(own);
     /** @type {OnDial} */
@@ -198,7 +209,7 @@ export async function call(cluster, path, body, limit, stop) {
       reached = {attempt, age: stopwatch()};
     });
     const round = Math.ceil(number / cluster.endpoints.length);
-    const request = {...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, onDial};
+    const request = {...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, endpoint, onDial, onCopy};
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
       const {status, ok} = response;
       // A holder does not give up its lease because of the limits or the settings of one node or proxy.
@@ -230,7 +241,7 @@ export async function call(cluster, path, body, limit, stop) {
   for (const own of open) own.abort();
   if (body && attempts > unsent) sent.add(body);
   if (!reply) throw stop?.reason ?? outage(problem, lastError);
-  if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts: attempts - unsent});
+  if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts: attempts + copies - unsent});
   return reply;
 }
 
@@ -386,7 +397,7 @@ async function undo(cluster, body, grant) {
  */
 export async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnreleased, isUnused} = {}) {
   const {wait_ms = 0} = request, waited = stopwatch(), ended = new AbortController();
-  refusePasswords(cluster.endpoints.map(String));
+  refusePasswords(cluster.endpoints.map(cluster.send || /** @type {Extras} */ (cluster.init)?.dispatcher ? withoutPassword : String));
   if (!(cluster.ttl_ms > 0)) throw new TypeError("cluster.ttl_ms must be a positive number, such as 10000");
   if ("ttl_ms" in request || "secret" in request) throw new TypeError("omit ttl_ms and secret; set cluster.ttl_ms");
   if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");

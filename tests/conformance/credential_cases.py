@@ -78,9 +78,10 @@ def generated_cases(folder: Path, other_ca: bytes, token: str) -> list[Case]:
         Case("a token that is too long", with_token(5 * token.encode()), r"16( to |\.\.)256"),
         Case("an unknown token", with_token(2 * PASSWORD.encode()), "unknown|not know|not list"),
         Case("a token without TLS", {"TOKEN_FILE": line.encode()}, "needs TLS|https://"),
-        Case("a password in an endpoint", files, "password", endpoint=f"billing:{PASSWORD}@{{}}"),
+        # Node.js sends Basic credentials, which only a proxy accepts.
+        Case("a password in an endpoint", files, "password|Bearer", endpoint=f"billing:{PASSWORD}@{{}}"),
         Case("a password with a comma in an endpoint", files, "password", endpoint=f"billing:{PASSWORD},x@{{}}"),
-        Case("a token in an endpoint", files, "password", endpoint=f"{token}@{{}}"),
+        Case("a token in an endpoint", files, "password|Bearer", endpoint=f"{token}@{{}}"),
     ]
 
 

@@ -46,6 +46,26 @@ class Connection(unittest.TestCase):
                                    {caFile, accessToken}, {tls: {ca, cert, key}}]) await lock({endpoints, ...options});
             await assert.rejects(lock({endpoints, caFile}), {code: "unauthenticated"});""")
 
+    def test_a_password_in_an_endpoint_reaches_a_proxy_and_no_message(self) -> None:
+        self.run_program("""
+            import https from "node:https"; import {inspect} from "node:util"; import {Agent} from "undici";
+            const [ca, cert, key] = [caFile, "node.crt", "node.key"].map((file) => fs.readFileSync(file));
+            const proxy = https.createServer({cert, key}, ({headers}, response) =>
+              response.writeHead(400, {connection: "close"}).end(JSON.stringify({message: headers.authorization ?? "none"})));
+            await once(proxy.listen(0, "127.0.0.1"), "listening");
+            const url = `https://shop:sesame%2F@127.0.0.1:${proxy.address().port}`, dispatcher = new Agent({connect: {ca}});
+            await assert.rejects(lock({endpoints: url, caFile}), {message: `Basic ${btoa("shop:sesame/")}`});
+            await assert.rejects(lock({endpoints: url, caFile, accessToken: "x"}), {message: "Bearer x"});
+            await assert.rejects(lock({endpoints: url, dispatcher}), {message: "none"});
+            proxy.close();
+            const wrong = [["https", "http"], ["https://", ""], ["%2F", "/"], ["%2F", ",x"], ["%2F", "%"], ["127", "["]];
+            for (const endpoints of [url, ...wrong.map((change) => url.replace(...change))]) {
+              for (const options of [{}, {caFile}, {dispatcher, accessToken: "x"}]) {
+                await assert.rejects(async () => create({endpoints, timeoutMs: 100, ...options}).leader("a"),
+                  (error) => !inspect([error, log], {depth: null}).includes("sesame"));
+              }
+            }""")
+
     def test_the_variables_identify_the_client(self) -> None:
         for who in ("billing-1", "billing-cron"):
             self.run_program("await use(new Client());", **self.variables(who))

@@ -74,6 +74,30 @@ class Renewals(unittest.TestCase):
               return Promise.all([awaitTest(), sleep(10_000)]);
             }});"""))
 
+    def release_while_look_ups_stall(self, fetch: str) -> None:
+        """With so many endpoints, a release ends before its second round."""
+        plain = Cluster(self, 1)
+        self.finish(self.start(SecureCluster(self, 1), f"""
+            const endpoints = Array(3).fill("http://{plain.apis[0].replace('127.0.0.1', 'localhost')}"), {{fetch}} = globalThis;
+            const isHeld = async () => (await (await fetch("http://{plain.apis[0]}/v1/locks/a")).json()).holders.length > 0;
+            await new Client({{endpoints, ttlMs: 60_000, log: assert.fail}}).withLock("a", async () => {{
+              await awaitTest();
+              dns.lookup = () => {{}};
+              globalThis.fetch = {fetch};
+            }});
+            assert(!await isHeld());"""))
+
+    def test_a_release_does_not_wait_for_the_resolver(self) -> None:
+        self.release_while_look_ups_stall("() => new Promise(() => {})")
+
+    def test_a_release_that_is_overtaken_by_its_copy_reports_no_loss(self) -> None:
+        """The copy takes effect, but its reply never arrives."""
+        self.release_while_look_ups_stall("""async (url, init) => {
+            const http = (await import("node:http")).default, {request} = http;
+            await new Promise((resolve) => (http.request = (target, options) => request(target, options, resolve)));
+            return fetch(url.replace("localhost", "127.0.0.1"), init);
+        }""")
+
     def test_a_name_that_moves_is_followed(self) -> None:
         cluster = SecureCluster(self, 1)
         self.finish(self.start(cluster, f"""
