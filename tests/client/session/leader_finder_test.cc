@@ -25,7 +25,8 @@ class FinderWorld {
   struct Node {
     Does does = Does::kNothing;
     int64_t after_ms = 1;
-    uint64_t id = 0;  // If it is set, the node offers polls.
+    uint64_t id = 0;         // If it is set, the node offers polls.
+    int64_t connect_ms = 0;  // by default, the connect ends with the hello
   };
   using Network = std::function<Node(const std::string& address)>;
 
@@ -38,6 +39,7 @@ class FinderWorld {
     found.reset();
     for (const LocalTime end = AddMs(now, ms); !found && now < end; now = AddMs(now, 1)) {
       for (const auto& [link, dial] : std::map(open)) {
+        if (now == AddMs(dial.at, dial.node.connect_ms)) Deliver(link, {Does::kAccept});
         if (now == AddMs(dial.at, dial.node.after_ms)) Deliver(link, dial.node);
       }
       if (now >= finder.NextWakeup()) finder.OnTime(now);
@@ -74,7 +76,7 @@ class FinderWorld {
       open.erase(link);
       return finder.OnClosed(now, link, "refused", Permanence::kTransient);
     }
-    if (finder.OnConnected(now, link, {}).empty() && node.id == 0) return;
+    (void)finder.OnConnected(now, link, {});
     if (does == Does::kAccept) return;
     pb::ServerHello hello;
     hello.set_magic(kClientMagic);
@@ -167,7 +169,8 @@ TEST(LeaderFinder, AShortDialAllowsForTheRoundTrip) {
   FinderWorld world({"dead", "frozen", "far"});
   world.finder.set_round_trip_ns(500 * kNanosPerMilli);
   world.finder.Start(world.now);
-  EXPECT_TRUE(world.Run(2'002, ByAddress({{"far", {Does::kLead, 1'500}}})));
+  EXPECT_TRUE(world.Run(
+      2'002, ByAddress({{"far", {.does = Does::kLead, .after_ms = 1'500, .connect_ms = 500}}})));
 }
 
 TEST(LeaderFinder, DialsLessOftenInALongOutage) {

@@ -19,8 +19,9 @@ LockRequest WithNotice() {
 TEST(SessionMarks, TheHelloSaysThatTheyAreUnderstood) {
   SessionHarness harness;
   harness.Connect();
-  EXPECT_EQ(harness.Take<pb::ClientHello>().message.features(),
-            kClientFeatureMarks | kClientFeatureDenials | kClientFeatureRelay);
+  EXPECT_EQ(
+      harness.Take<pb::ClientHello>().message.features(),
+      kClientFeatureMarks | kClientFeatureDenials | kClientFeatureRelay | kClientFeatureLeaderPoll);
 }
 
 TEST(SessionMarks, TheConfirmationCanWaitForTheRelease) {
