@@ -169,9 +169,9 @@ void LeaderFinder::StartRound(LocalTime now) {
     if (dial.is_kept() && dial.deadline == kNeverLocal && !awaits_preferred_) Poll(now, dial);
   }
   // One node of a majority hears of any leader.
-  const size_t nodes = std::max({members_.size(), options_.endpoints.size(), size_t{3}});
-  const bool has_enough =
-      has_head_start ? kept > 0 : 2 * kept > nodes && now < AddMs(kept_at_, kRestMsMax);
+  const bool has_enough = has_head_start ? kept > 0
+                                         : !members_.empty() && 2 * kept > members_.size() &&
+                                               now < AddMs(kept_at_, kRestMsMax);
   const auto dial_next = [&](const std::vector<std::string>& list, size_t& next, Slot slot) {
     for (size_t left = has_enough ? 0 : list.size(); left > 0; --left, ++next) {
       const std::string& address = list[next % list.size()];

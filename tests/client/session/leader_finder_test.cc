@@ -292,6 +292,7 @@ TEST(LeaderFinder, DialsAgainIfAKeptLinkFallsSilent) {
 
 TEST(LeaderFinder, DialsABalancerUntilAMajorityHasAnswered) {
   FinderWorld world({"balancer"});
+  world.finder.OnMembers({"balancer", "balancer", "balancer"});
   world.finder.Start(world.now);
   world.Run(3'000, ByAddress({{"balancer", {Does::kLackLeader, 1, 1}}}));
   EXPECT_GE(world.dialled.size(), 5u);
@@ -299,8 +300,18 @@ TEST(LeaderFinder, DialsABalancerUntilAMajorityHasAnswered) {
   world.dialled.clear();
   world.Run(10'000, ByAddress({{"balancer", {Does::kLackLeader, 1, 3}}}));
   EXPECT_EQ(world.dialled.size(), 1u);
-  // The nodes may be a minority of a larger cluster.
+  // The cluster may have grown meanwhile.
   EXPECT_TRUE(world.Run(3'000, All(Does::kLead)));
+}
+
+TEST(LeaderFinder, AssumesNoMajorityWithoutTheMemberList) {
+  FinderWorld world({"balancer"});
+  world.finder.Start(world.now);
+  uint64_t dials = 0;
+  EXPECT_TRUE(world.Run(1'500, [&dials](const std::string&) {
+    ++dials;
+    return FinderWorld::Node{dials < 3 ? Does::kLackLeader : Does::kRelay, 1, dials};
+  }));
 }
 
 TEST(LeaderFinder, ADirectClientTriesTheLeaderOnceBeforeItTakesARelay) {
