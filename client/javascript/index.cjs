@@ -136,13 +136,17 @@ async function sendDirectly(url, init, address, agent) {
   ), { protocol, host, hostname: hostname2 } = new URL(url);
   if (dispatcher) return dispatch(url, init, address ?? hosts.get(hostname2)?.addresses[0].address);
   const { auth } = (0, import_node_url.urlToHttpOptions)(new URL(init.endpoint ?? url));
-  const options = { ...address && { hostname: address }, method, headers: { ...Object.fromEntries(headers), host }, signal, lookup, auth };
+  const pending = new AbortController(), abort = () => pending.abort();
+  signal.throwIfAborted();
+  signal.addEventListener("abort", abort);
+  const options = { ...address && { hostname: address }, method, headers: { ...Object.fromEntries(headers), host }, lookup, auth };
   const response = await new Promise((resolve2, reject) => {
-    const request = (protocol === "https:" ? import_node_https.default : import_node_http.default).request(url, { ...options, agent: agent ?? false }, resolve2);
+    const request = (protocol === "https:" ? import_node_https.default : import_node_http.default).request(url, { ...options, signal: pending.signal, agent: agent ?? false }, resolve2);
     if (agent) request.on("socket", (socket) => request.reusedSocket || init.onDial?.(socket));
     request.on("error", reject).end(body);
   });
   const status = response.statusCode, content = await (0, import_consumers.text)(response);
+  signal.removeEventListener("abort", abort);
   if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname2}`);
   return new Response(content || null, { status });
 }

@@ -120,13 +120,18 @@ async function sendDirectly(url, init, address, agent) {
   const {dispatcher, method, headers, body, signal} = /** @type {any} */ (init), {protocol, host, hostname} = new URL(url);
   if (dispatcher) return dispatch(url, init, address ?? hosts.get(hostname)?.addresses[0].address);
   const {auth} = urlToHttpOptions(new URL(init.endpoint ?? url));
-  const options = {...(address && {hostname: address}), method, headers: {...Object.fromEntries(headers), host}, signal, lookup, auth};
+  // An abort just after the reply would still close the connection, which the next request needs.
+  const pending = new AbortController(), abort = () => pending.abort();
+  signal.throwIfAborted();
+  signal.addEventListener("abort", abort);
+  const options = {...(address && {hostname: address}), method, headers: {...Object.fromEntries(headers), host}, lookup, auth};
   const response = await new Promise((resolve, reject) => {
-    const request = (protocol === "https:" ? https : http).request(url, {...options, agent: agent ?? false}, resolve);
+    const request = (protocol === "https:" ? https : http).request(url, {...options, signal: pending.signal, agent: agent ?? false}, resolve);
     if (agent) request.on("socket", (socket) => request.reusedSocket || init.onDial?.(socket));
     request.on("error", reject).end(body);
   });
   const status = response.statusCode, content = await text(response);
+  signal.removeEventListener("abort", abort);
   // The program's `fetch` may add credentials, so only its refusal is final.
   if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname}`);
   return new Response(content || null, {status});

@@ -27,6 +27,8 @@ using http::RequestParser;
 
 constexpr auto kNoDeadline = std::chrono::steady_clock::time_point::max();
 constexpr std::chrono::seconds kIdleRelayTimeout{1};
+// A new relay would cost a handshake, so this one lasts until the next renewal of a default lease.
+constexpr std::chrono::seconds kIdleTlsRelayTimeout{4};
 // The most that a client may pipeline behind a request that waits. More counts as a hang-up.
 constexpr size_t kPipelinedBytesMax = kHeadBytesMax + kBodyBytesMax;
 
@@ -380,7 +382,7 @@ void ApiConnection::OnLinkClosed() {
 
 // The new link keeps the connection within the quota `connections`.
 void ApiConnection::RefreshLinkWhenIdle() {
-  idle_timer_.expires_after(kIdleRelayTimeout);
+  idle_timer_.expires_after(credentials_.is_encrypted ? kIdleTlsRelayTimeout : kIdleRelayTimeout);
   idle_timer_.async_wait([weak = weak_from_this()](boost::system::error_code error) {
     const std::shared_ptr<ApiConnection> self = weak.lock();
     if (error || self == nullptr || self->is_busy_ || self->link_ == 0) return;

@@ -121,6 +121,32 @@ class Renewals(unittest.TestCase):
             await awaitTest();
             process.exit();"""))
 
+    def test_a_quick_reply_leaves_the_connection_open(self) -> None:
+        """The reply overtakes the callback of the request's last write."""
+        cluster = SecureCluster(self, 1)
+        link = self.enterContext(Forwarder(cluster.apis))
+        self.finish(self.start(cluster, f"""
+            import tls from "node:tls";
+            const {{write}} = tls.TLSSocket.prototype;
+            tls.TLSSocket.prototype.write = function (data, encoding, done) {{
+              return write.call(this, data, encoding, done && (() => setTimeout(done, 100)));
+            }};
+            const client = new Client({{endpoints: "https://{link.address}", caFile, certFile, keyFile}});
+            for (let call = 0; call < 10; call++) await client.leader("a").then(() => sleep(150));
+            await awaitTest();"""))
+        self.assertLess(link.accepted, 5)
+
+    def test_a_follower_keeps_its_relay_between_renewals(self) -> None:
+        cluster = SecureCluster(self, 3)
+        follower = cluster.roles()[-1]
+        process = self.start(cluster, f"""
+            const client = new Client({{endpoints: "https://{cluster.apis[follower]}", caFile, certFile, keyFile}});
+            await client.withLock("a", () => Promise.all([awaitTest(), sleep(11_000)]));""")
+        before = cluster.metric(follower, "tls_handshakes_total")
+        self.assertGreater(before, 0)
+        self.finish(process)
+        self.assertLess(cluster.metric(follower, "tls_handshakes_total") - before, 4)
+
     def test_ten_seconds_without_a_leader_cost_few_handshakes(self) -> None:
         cluster = SecureCluster(self, 3)
         *others, survivor = cluster.roles()
