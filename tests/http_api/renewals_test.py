@@ -127,10 +127,13 @@ class Renewals(unittest.TestCase):
         link = self.enterContext(Forwarder(cluster.apis))
         self.finish(self.start(cluster, f"""
             import tls from "node:tls";
-            const {{write}} = tls.TLSSocket.prototype;
-            tls.TLSSocket.prototype.write = function (data, encoding, done) {{
-              return write.call(this, data, encoding, done && (() => setTimeout(done, 100)));
-            }};
+            for (const name of ["_write", "_writev"]) {{
+              const write = tls.TLSSocket.prototype[name];
+              tls.TLSSocket.prototype[name] = function (...words) {{
+                const done = words.pop();
+                write.call(this, ...words, (error) => setTimeout(done, 50, error));
+              }};
+            }}
             const client = new Client({{endpoints: "https://{link.address}", caFile, certFile, keyFile}});
             for (let call = 0; call < 10; call++) await client.leader("a").then(() => sleep(150));
             await awaitTest();"""))
