@@ -192,7 +192,7 @@ class Trial:
             ttl = self._ttl + 20  # Its caller remembers no addresses, so a lease must outlast the fault of the resolver.
         client = Client(adapter, oracle, endpoints, ttl, 3 * ttl, self.cluster.identity(PRINCIPAL), 0)
         # Without --wait, a new lockctl gives up if it cannot reach the cluster for 5 s, which these set-ups cause.
-        wait = 86400 if self._setup.names or self._setup.connection_limit else None
+        wait = 86400 if self._setup.names or self._setup.connection_limit or self._setup.round_trip else None
         return Worker(self.history, client, route, lock, seconds, wait)
 
     def _choose_victims(self, *faults: Fault) -> list[list[int]]:
