@@ -9,6 +9,18 @@
 #include "absl/strings/str_split.h"
 
 namespace lockd {
+namespace {
+
+bool HasPassword(absl::string_view entry) {
+  return absl::StrContains(entry, '@');
+}
+
+absl::Status PasswordError() {
+  return absl::InvalidArgumentError(
+      "an endpoint cannot contain a user name or password; use a token file or a certificate");
+}
+
+}  // namespace
 
 bool IsHost(absl::string_view host) {
   const absl::string_view punctuation = absl::StrContains(host, ':') ? "-_.:%" : "-_.";
@@ -17,14 +29,15 @@ bool IsHost(absl::string_view host) {
   });
 }
 
-absl::Status CheckNoPassword(absl::string_view endpoints) {
-  if (!absl::StrContains(endpoints, '@')) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      "an endpoint cannot contain a user name or password; use a token file or a certificate");
+absl::Status SkipPasswords(std::vector<std::string>* entries) {
+  if (std::erase_if(*entries, HasPassword) == 0) return absl::OkStatus();
+  const auto is_valid = [](const std::string& entry) { return ParseEndpoint(entry).ok(); };
+  const bool is_usable = !entries->empty() && std::ranges::all_of(*entries, is_valid);
+  return is_usable ? absl::OkStatus() : PasswordError();
 }
 
 absl::StatusOr<HostPort> ParseEndpoint(absl::string_view text) {
-  if (absl::Status status = CheckNoPassword(text); !status.ok()) return status;
+  if (HasPassword(text)) return PasswordError();
   absl::StatusOr<HostPort> address = ParseHostPort(text);
   if (address.ok()) return address;
   // The resolver would read the 7430 of "node-a:7420,7430" as the address 0.0.29.6.
@@ -38,16 +51,16 @@ absl::StatusOr<HostPort> ParseEndpoint(absl::string_view text) {
 }
 
 absl::StatusOr<std::vector<std::string>> ParseEndpoints(const std::vector<std::string>& lists) {
-  if (absl::Status status = CheckNoPassword(absl::StrJoin(lists, ",")); !status.ok()) return status;
-  std::vector<std::string> endpoints;
+  std::vector<std::string> endpoints =
+      absl::StrSplit(absl::StrJoin(lists, ","), ',', absl::SkipWhitespace());
+  for (std::string& entry : endpoints) absl::StripAsciiWhitespace(&entry);
+  if (absl::Status status = SkipPasswords(&endpoints); !status.ok()) return status;
   bool has_port = false;
-  for (const std::string& list : lists) {
-    for (const absl::string_view entry : absl::StrSplit(list, ',', absl::SkipWhitespace())) {
-      const absl::StatusOr<HostPort> address = ParseEndpoint(absl::StripAsciiWhitespace(entry));
-      if (!address.ok()) return address.status();
-      has_port = has_port || address->port != 0;
-      endpoints.push_back(address->ToString());
-    }
+  for (std::string& entry : endpoints) {
+    const absl::StatusOr<HostPort> address = ParseEndpoint(entry);
+    if (!address.ok()) return address.status();
+    has_port = has_port || address->port != 0;
+    entry = address->ToString();
   }
   if (has_port) return endpoints;
   return absl::InvalidArgumentError(

@@ -16,9 +16,9 @@ namespace lockd {
 // Returns true if `host` has only the characters of host names and IP addresses.
 [[nodiscard]] bool IsHost(absl::string_view host);
 
-// Fails without quoting the text if it may contain a password. A password can contain commas, so a
-// list must be checked as a whole.
-[[nodiscard]] absl::Status CheckNoPassword(absl::string_view endpoints);
+// Removes the entries that have a user name or password. If that leaves no valid list, fails
+// without quoting any entry, because a password can contain commas.
+[[nodiscard]] absl::Status SkipPasswords(std::vector<std::string>* entries);
 
 // Parses HOST or HOST:PORT. The default port is 7420. For compatibility with released clients, an
 // endpoint with a port may have any host, and port 0. Such an endpoint fails when it is dialled.

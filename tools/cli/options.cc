@@ -11,7 +11,6 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "protocol/base/endpoints.h"
 #include "protocol/base/environment.h"
@@ -218,7 +217,7 @@ std::optional<Ending> CompleteClientOptions(const CLI::App& app, ClientOptions* 
   options->tls = TlsFrom(options->tls);
   const char* const trace_id = std::getenv(kEnvTraceId);
   if (options->trace_id.empty() && trace_id != nullptr) options->trace_id = trace_id;
-  const absl::Status checked = CheckNoPassword(absl::StrJoin(options->endpoints, ","));
+  const absl::Status checked = SkipPasswords(&options->endpoints);
   if (!checked.ok()) return Mistake(app, absl::StrCat(source, ": ", checked.message()));
   for (std::string& endpoint : options->endpoints) {
     const absl::StatusOr<HostPort> parsed = ParseEndpoint(endpoint);

@@ -59,6 +59,7 @@ TEST(HostPort, AWildcardOrPortZeroCannotBeDialled) {
 TEST(Endpoints, AListThatAReleasedClientCouldUseStaysValid) {
   EXPECT_EQ(*ParseEndpoints({"$A:1", "b:0", "c:+3"}),
             (std::vector<std::string>{"$A:1", "b:0", "c:3"}));
+  EXPECT_EQ(*ParseEndpoints({"a:1, secret@b:2"}), std::vector<std::string>{"a:1"});
 }
 
 TEST(Name, EveryByteIsShownAndReadBack) {
