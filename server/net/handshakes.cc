@@ -176,7 +176,7 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
     EndWaiting();
     if (!is_begun()) WatchForEnd();
     if (address_.empty()) address_ = RemoteAddressOf(socket_);
-    rank_ = {is_begun(), id_};
+    rank_ = {is_begun() || rules_.wants_node, id_};
     owner_->workers_.Add(rank_, [self = shared_from_this(), codec = std::move(codec_),
                                  bytes = std::exchange(received_, {})]() mutable {
       Step step{std::move(codec)};

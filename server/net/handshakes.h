@@ -10,8 +10,9 @@
 // peer, and its size in bytes (TlsCodec). Time spent waiting for a worker does not count, because
 // the peer did not cause it.
 //
-// Workers first serve outbound handshakes and those that are past their first message. Among the
-// new inbound handshakes, they take the newest first. Under overload the oldest client is about to
+// Workers first serve the handshakes with other nodes and those that are past their first message,
+// in FIFO order. This includes relays, whose clients have already spent a handshake on a follower.
+// Among the new clients, they take the newest first. Under overload the oldest client is about to
 // time out, so in FIFO order every reply would come just too late and no client would connect. The
 // workers have the loop's priority, because a holder that reconnects loses its lock if they starve.
 //

@@ -1,5 +1,5 @@
-// RankedWorkers runs jobs on its own threads. A thread that becomes free takes the job with the
-// highest rank, so a job that is added late can overtake all that have not begun.
+// RankedWorkers runs jobs on its own threads. A thread that becomes free takes the oldest urgent
+// job, or else the newest job.
 //
 // Threading: any.
 #ifndef LOCKD_SERVER_NET_RANKED_WORKERS_H_
@@ -8,7 +8,7 @@
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
+#include <iterator>
 #include <map>
 #include <mutex>
 #include <stop_token>
@@ -49,12 +49,13 @@ class RankedWorkers {
   Job Take(const std::stop_token& stop) {
     std::unique_lock lock(mutex_);
     if (!has_jobs_.wait(lock, stop, [this] { return !jobs_.empty(); })) return nullptr;
-    return std::move(jobs_.extract(jobs_.begin()).mapped());
+    const auto urgent = jobs_.lower_bound({true, 0});
+    return std::move(jobs_.extract(urgent != jobs_.end() ? urgent : std::prev(urgent)).mapped());
   }
 
   std::mutex mutex_;
   std::condition_variable_any has_jobs_;
-  std::map<Rank, Job, std::greater<>> jobs_;
+  std::map<Rank, Job> jobs_;
   std::vector<std::jthread> threads_;  // last, so that they are joined first
 };
 

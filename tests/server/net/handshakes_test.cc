@@ -85,19 +85,19 @@ TEST_F(HandshakesTest, InACrowdAllGetTheirTurn) {
 }
 
 // If a slow worker had a queue of its own, all that it began would be about to time out.
-TEST(RankedWorkers, AFreeWorkerTakesUrgentJobsAndThenTheNewest) {
+TEST(RankedWorkers, AFreeWorkerTakesTheOldestUrgentJobAndThenTheNewest) {
   std::vector<uint64_t> order;
   std::latch may_continue(1);
   {
     RankedWorkers workers(1);
-    workers.Add({true, 9}, [&] { may_continue.wait(); });
-    for (uint64_t id = 1; id <= 4; ++id) {
-      workers.Add({id == 2, id}, [&order, id] { order.push_back(id); });
+    workers.Add({true, 0}, [&] { may_continue.wait(); });
+    for (uint64_t id = 1; id <= 5; ++id) {
+      workers.Add({id == 2 || id == 5, id}, [&order, id] { order.push_back(id); });
     }
     workers.Remove({false, 3});
     may_continue.count_down();
   }
-  EXPECT_EQ(order, (std::vector<uint64_t>{2, 4, 1}));
+  EXPECT_EQ(order, (std::vector<uint64_t>{2, 5, 4, 1}));
 }
 
 // The kernel of a frozen leader accepts connections, and its followers need their places back.
