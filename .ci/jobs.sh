@@ -153,10 +153,12 @@ job_bank() {
 # The random fault test for ten minutes, with other seeds each day. Each run forces one part of its set-up.
 job_faults() {
   build_adapters
-  local part seed status=0
+  local part seed status=0 routes=(direct relay balancer balancer-only)
   seed=$(date -u +%Y%m%d)0
   for part in --round-trip=100 --names --nodes=5 --clock-steps --connection-limit; do
-    random_faults --seed=$((++seed)) --episodes=5 --holders=1 --tls "$part" --logs="build/ci/$step-logs/$seed" || status=1
+    # Two routes have 54 clients. With all four, two cores cannot finish the handshakes that follow a freeze in time.
+    random_faults --seed=$((++seed)) --episodes=5 --holders=1 --tls "$part" --logs="build/ci/$step-logs/$seed" \
+      --route="${routes[(seed + 1) % 4]}" --route="${routes[(seed + 2) % 4]}" || status=1
   done
   return "$status"
 }

@@ -15,6 +15,8 @@ import time
 import unittest
 from pathlib import Path
 
+from .priority import with_nice_value
+
 DEVICE = "delay"
 NEAR = "198.18.255.254"
 _TUNSETIFF, _IFF_TUN, _IFF_NO_PI = 0x400454CA, 0x1, 0x1000
@@ -29,10 +31,9 @@ def start(scope: unittest.TestCase) -> None:
     """Creates the device. The caller must have a network namespace of its own."""
     with open("/dev/net/tun", "r+b", buffering=0) as device:
         fcntl.ioctl(device, _TUNSETIFF, struct.pack("16sH22x", DEVICE.encode(), _IFF_TUN | _IFF_NO_PI))
-        process = scope.enterContext(subprocess.Popen([sys.executable, "-I", __file__, str(device.fileno())],
-                                                      stdin=subprocess.PIPE, pass_fds=[device.fileno()], start_new_session=True))
-    with contextlib.suppress(PermissionError):  # A real network does not become slower when its hosts are busy.
-        os.setpriority(os.PRIO_PROCESS, process.pid, -15)
+        # A real network does not become slower when its hosts are busy.
+        command = with_nice_value(-15, [sys.executable, "-B", "-m", __name__, str(device.fileno())])
+        scope.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=[device.fileno()], cwd=Path(__file__).parents[1]))
     for name, value in (("all/rp_filter", 0), (f"{DEVICE}/rp_filter", 0), (f"{DEVICE}/accept_local", 1),
                         (f"{DEVICE}/route_localnet", 1)):
         Path("/proc/sys/net/ipv4/conf", name).write_text(str(value))

@@ -15,6 +15,7 @@ import nodes
 from . import api_ports, delay_line
 from .clusters import Cluster
 from .episodes import Setup
+from .priority import with_nice_value
 from .resolver import DOMAIN, Resolver
 
 sys.path.append(str(Path(__file__).parents[3] / "tests/bench/failover"))
@@ -132,8 +133,8 @@ class Hosts(Cluster):
         if not wrapper.exists():
             shim = [f"LD_PRELOAD={DISK_SHIM}", f"LOCKD_DISK_SHIM_DIRECTORY={self.folder / str(node)}",
                     f"LOCKD_DISK_SHIM_CONTROL={self.folder / f'disk{node}'}"] if self._has_slow_disks else []
-            # Linux can share the processors equally among sessions, and each adapter has one.
-            command = _in_group(_FIRST_NODE_GROUP + node, ["setsid", "env", *shim, str((programs or nodes.BIN) / "lockd")])
+            command = ["env", *shim, str((programs or nodes.BIN) / "lockd")]
+            command = with_nice_value(-10, _in_group(_FIRST_NODE_GROUP + node, command))
             wrapper.parent.mkdir()
             wrapper.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
             wrapper.chmod(0o755)

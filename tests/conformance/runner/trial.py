@@ -29,6 +29,7 @@ _HOLDER_MODES = (("exclusive", 0), ("shared", 0), ("permits", 2))
 _CONTENDER_MODES = (("exclusive", 0), ("shared", 0), ("shared", 0), ("permits", 1), ("permits", 2))
 _LEASE_HOLDERS_MAX = 2  # on each route, because each renewal of a lease file costs a process and its handshakes
 _STARTING_MAX = 8  # holders without a lock, so that a slow machine gets time for their handshakes
+_FILLINGS_MAX = 6
 _SURPLUS = 8  # waiters beyond the connection limit
 
 
@@ -243,15 +244,20 @@ class Trial:
 
     def _fill_connections(self, crowd: Adapter) -> None:
         """Starts more waiters for one lock than the leader has room for. Their results are not judged."""
-        def room() -> int:
-            return self._connections_max - int(max(self.cluster.metric(node, "client_connections") for node in self.cluster.nodes))
+        leader = self.cluster.leader()
+        endpoints, lock = self.cluster.addresses(leader), Lock((f"{PREFIX}crowd/{crowd.pid}",))
 
-        endpoints, lock = self.cluster.addresses(self.cluster.leader()), Lock((f"{PREFIX}crowd/{crowd.pid}",))
-        for _ in range(max(room(), 0) + _SURPLUS):
-            Client(crowd, Oracle(), endpoints, 0, 0, self.cluster.identity(PRINCIPAL), 0).request(lock)
-            time.sleep(0.02)
-        # The metric omits connections that are being opened or closed, so a full node can appear to have room.
-        if not poll(lambda: room() <= 1 or any("unavailable" in line for line in crowd.log)):
+        def room() -> int:
+            return self._connections_max - int(self.cluster.metric(leader, "client_connections"))
+
+        for _ in range(_FILLINGS_MAX):  # Connections that an earlier fault has left behind may close meanwhile.
+            for _ in range(max(room(), 0) + _SURPLUS):
+                Client(crowd, Oracle(), endpoints, 0, 0, self.cluster.identity(PRINCIPAL), 0).request(lock)
+                time.sleep(0.02)
+            # The metric omits connections that are being opened or closed, so a full node can appear to have room.
+            if poll(lambda: room() <= 1 or any("unavailable" in line for line in crowd.log), TIMEOUT / _FILLINGS_MAX):
+                break
+        else:
             raise RuntimeError(f"the waiters have not filled the connection limit{crowd.log_tail()}")
 
     def _await_recovery(self) -> None:
