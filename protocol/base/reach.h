@@ -92,6 +92,8 @@
   MARK(kDeadlockOfSeveral, "deadlock_of_several")                                  \
   MARK(kHoldFreedNow, "hold_freed_now")                                            \
   MARK(kSessionAbandoned, "session_abandoned")                                     \
+  MARK(kWaiterBecomesAbsent, "waiter_becomes_absent")                              \
+  MARK(kAbsentWaiterReturns, "absent_waiter_returns")                              \
   MARK(kSessionTakenOver, "session_taken_over")                                    \
   /* server/node */                                                                \
   MARK(kSuppressedTimeAfterStall, "suppressed_time_after_stall")                   \

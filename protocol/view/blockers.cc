@@ -38,7 +38,7 @@ Blocker BlockerOf(const LockRecord& lock, size_t place) {
     // Permits are granted in request order.
     const bool may_pass =
         AreCompatible(earlier.mode, waiter.mode) && waiter.mode != LockMode::kPermits;
-    if (!may_pass) return {.waiter = &earlier, .position = i + 1};
+    if (!may_pass && !earlier.is_absent) return {.waiter = &earlier, .position = i + 1};
   }
   return {};
 }

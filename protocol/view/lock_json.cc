@@ -128,7 +128,8 @@ Json ToJson(const ExplainedLock& explained) {
          {"session_id", absl::StrCat(waiter.session_id)},
          {"owner_id", EscapeName(waiter.owner_id)},
          {"blocked_by", WithTextKeys(BlockerToJson(BlockerOf(lock, i)))},
-         {"is_convert", waiter.is_convert}}));
+         {"is_convert", waiter.is_convert},
+         {"is_absent", waiter.is_absent}}));
   }
   json["queue"] = std::move(queue);
   Json ends = Json::array();

@@ -196,7 +196,8 @@ LockRecord ToRecord(const client::pb::GetLockReply& reply, bool is_stale) {
                             .permits = waiter.permits(),
                             .of = waiter.of(),
                             .waiting_ms = waiter.waiting_ms(),
-                            .is_convert = waiter.is_convert()});
+                            .is_convert = waiter.is_convert(),
+                            .is_absent = waiter.is_absent()});
   }
   record.last_ends.reserve(static_cast<size_t>(reply.last_ends_size()));
   for (const client::pb::LockEvent& end : reply.last_ends()) {

@@ -55,6 +55,7 @@ struct WaiterRecord {
   uint64_t of = 0;
   int64_t waiting_ms = 0;
   bool is_convert = false;  // its session has the lock, and wants it in this mode
+  bool is_absent = false;   // it is passed over until its session attaches again
 };
 
 // A hold that has ended.

@@ -24,6 +24,7 @@ lockd_library(lockd_node
     clients/history/watches.cc
     clients/requests/answers.cc
     clients/requests/command_requests.cc
+    clients/requests/disconnects.cc
     clients/requests/folders.cc
     clients/requests/freshness.cc
     clients/requests/group_commit.cc

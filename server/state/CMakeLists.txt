@@ -1,7 +1,7 @@
 lockd_library(lockd_state
   SOURCES
     command.cc digest.cc lock_changes.cc lock_database.cc members.cc refounding.cc settings.cc validate.cc
-    apply/change_recorder.cc apply/contention_notices.cc apply/deadlocks.cc apply/exactly_once.cc apply/granter.cc
+    apply/absences.cc apply/change_recorder.cc apply/contention_notices.cc apply/deadlocks.cc apply/exactly_once.cc apply/granter.cc
     apply/holds.cc apply/limit_checks.cc apply/lock_commands.cc apply/releaser.cc apply/session_lifecycle.cc
     apply/waiters.cc
     containers/keyed_hash.cc

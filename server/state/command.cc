@@ -1,6 +1,7 @@
 #include "server/state/command.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 #include <variant>
 
@@ -27,6 +28,7 @@ enum class CommandKind : uint8_t {
   kTakeOverSession = 6,
   kAbandonSession = 7,
   kOpenAndAcquire = 8,
+  kMarkAbsent = 9,
   kAcquire = 16,
   kRelease = 17,
   kCancel = 18,
@@ -139,15 +141,15 @@ void OpenAndAcquireFields(IO& io, T& c) {
 
 template <typename IO, typename T>
 void CloseSessionTail(IO& io, T& close) {
-  using Extras = std::pair<std::string, bool>;
-  Sparse<Extras> extras(Extras(close.nonce, close.is_unused));
+  using Extras = std::tuple<std::string, bool, bool>;
+  Sparse<Extras> extras(Extras(close.nonce, close.is_unused, close.is_cut_off));
   io.Tail(extras, [&io](auto& fields) {
-    io.Bytes(fields.first);
-    io.Flag(fields.second);
+    io.Bytes(std::get<0>(fields));
+    io.Flag(std::get<1>(fields));
+    FlagTail(io, std::get<2>(fields));
   });
   if constexpr (!std::is_const_v<T>) {
-    close.nonce = extras->first;
-    close.is_unused = extras->second;
+    std::tie(close.nonce, close.is_unused, close.is_cut_off) = *extras;
   }
 }
 
@@ -173,13 +175,15 @@ struct CommandFields {
       io.Number(c.session);
       io.Bytes(c.nonce);
       io.Number(c.grace_ms);
+      FlagTail(io, c.is_lost);
     } else if constexpr (std::is_same_v<C, KeepAlives>) {
       io.List(c.sessions, [&io](auto& one) {
         io.Number(one.session);
         io.Number(one.epoch);
         NumberList(io, one.acknowledged_acquires);
       });
-    } else if constexpr (std::is_same_v<C, CloseSession> || std::is_same_v<C, Disconnect>) {
+    } else if constexpr (std::is_same_v<C, CloseSession> || std::is_same_v<C, Disconnect> ||
+                         std::is_same_v<C, MarkAbsent>) {
       io.Number(c.session);
       io.Number(c.epoch);
       if constexpr (std::is_same_v<C, CloseSession>) CloseSessionTail(io, c);
@@ -275,6 +279,9 @@ CommandKind KindOf(const CloseSession&) {
 CommandKind KindOf(const Disconnect&) {
   return CommandKind::kDisconnect;
 }
+CommandKind KindOf(const MarkAbsent&) {
+  return CommandKind::kMarkAbsent;
+}
 CommandKind KindOf(const Acquire&) {
   return CommandKind::kAcquire;
 }
@@ -360,6 +367,8 @@ const Command* DecodePayload(CommandKind kind, absl::string_view payload, Comman
       return DecodeAs<CloseSession>(payload, room);
     case CommandKind::kDisconnect:
       return DecodeAs<Disconnect>(payload, room);
+    case CommandKind::kMarkAbsent:
+      return DecodeAs<MarkAbsent>(payload, room);
     case CommandKind::kAcquire:
       return DecodeAs<Acquire>(payload, room);
     case CommandKind::kRelease:

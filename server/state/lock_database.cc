@@ -199,6 +199,7 @@ ApplyResult LockDatabase::Apply(ClusterTime time, absl::string_view payload) {
     result.results.push_back(std::visit([this](const auto& c) { return Dispatch(c); }, *command));
   }
   LOCKD_CHECK(batch_.status().ok(), batch_.status().message());
+  if (absences_.has_backlog()) absences_.ContinueSweeps();
   if (notices_.has_backlog()) notices_.MarkForWaiters();
   if (granter_.has_backlog()) granter_.PruneBacklog();
   context_.Finish();
@@ -258,6 +259,7 @@ std::vector<WaiterView> LockDatabase::GetQueue(absl::string_view name, size_t co
     view.of = waiter.spec.more->of;
     if (waiter.queued_at != kNeverCluster) view.waiting_ms = tables_.time - waiter.queued_at;
     view.is_convert = waiter.is_conversion();
+    view.is_absent = waiter.is_absent;
   }
   return queue;
 }
@@ -486,7 +488,8 @@ std::vector<Sequence> LockDatabase::WantedAcquires(SessionId session, size_t cou
 }
 
 bool LockDatabase::HasBacklog() const {
-  return NextDeadline() <= tables_.time || granter_.has_backlog() || notices_.has_backlog();
+  return NextDeadline() <= tables_.time || granter_.has_backlog() || notices_.has_backlog() ||
+         absences_.has_backlog();
 }
 
 // ---- Snapshots, restores and checks

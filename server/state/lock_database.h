@@ -34,6 +34,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/policy.h"
 #include "protocol/base/time.h"
+#include "server/state/apply/absences.h"
 #include "server/state/apply/apply_context.h"
 #include "server/state/apply/contention_notices.h"
 #include "server/state/apply/granter.h"
@@ -242,7 +243,8 @@ class LockDatabase {
   Waiters waiters_{tables_, context_, notices_, holds_};
   Granter granter_{tables_, context_, holds_, waiters_};
   Releaser releaser_{tables_, context_, notices_, holds_, waiters_};
-  SessionLifecycle session_lifecycle_{tables_, context_, waiters_, releaser_, granter_};
+  Absences absences_{tables_, context_, waiters_, granter_};
+  SessionLifecycle session_lifecycle_{tables_, context_, waiters_, releaser_, granter_, absences_};
   LockCommands lock_commands_{tables_, context_, notices_, holds_, waiters_, releaser_, granter_};
 
   BatchReader batch_;  // a member, so that it keeps its buffers between entries

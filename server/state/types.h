@@ -30,7 +30,7 @@ namespace lockd::state {
 // cluster's feature level once all members support it; apply ends the process on a command above
 // the level it knows and never skips one.
 inline constexpr uint16_t kCommandVersion = 1;
-inline constexpr uint32_t kFeatureLevelMax = 5;
+inline constexpr uint32_t kFeatureLevelMax = 6;
 
 inline constexpr int64_t kEndedSessionKeptMs = 60'000;
 // How long, and of how many names, it is known that their last exclusive hold was not released.
@@ -193,6 +193,8 @@ struct CloseSession {
   // These need feature level 5.
   std::string nonce{};     // if not empty, it takes the place of `epoch`
   bool is_unused = false;  // as in Release, for all holds
+  // The next holders are told kUnknown, unless `is_unused` is set. Needs feature level 6.
+  bool is_cut_off = false;
 };
 // The connection of `epoch` was closed. Applies only if that epoch is still current and the session
 // has a grace.
@@ -206,6 +208,13 @@ struct AbandonSession {
   SessionId session;
   std::string nonce;
   int64_t grace_ms = 0;
+  bool is_lost = false;  // The session expires now instead. Needs feature level 6.
+};
+// The connection of `epoch` was closed, and no attach has followed. The session's waits are passed
+// over until one does. Needs feature level 6.
+struct MarkAbsent {
+  SessionId session;
+  ConnectionEpoch epoch;
 };
 
 // The head of what takes effect exactly once.
@@ -350,7 +359,8 @@ using Command =
     std::variant<OpenSession, AttachSession, KeepAlives, CloseSession, Disconnect, Acquire, Release,
                  Cancel, Reconcile, Bootstrap, RegisterMember, SetSettings, SetFeatureLevel,
                  ChangeMembers, Refound, SetValue, TakeOverSession, Unlock, EndSession, SetPolicy,
-                 StagePolicy, CommitPolicy, RaiseTokenFloor, AbandonSession, OpenAndAcquire>;
+                 StagePolicy, CommitPolicy, RaiseTokenFloor, AbandonSession, OpenAndAcquire,
+                 MarkAbsent>;
 
 // ---- Results
 
@@ -517,6 +527,7 @@ enum class SessionEndReason : uint8_t {
   kRefounded,  // its cluster was lost (refounding.h); no event tells of it
   kRevoked,    // by an operator
   kGivenBack,  // closed with `is_unused`
+  kCutOff,     // closed with `is_cut_off`
 };
 struct SessionEnded {
   SessionId session;
@@ -573,7 +584,7 @@ struct LockView : HoldView {
   bool held = false;
   std::vector<HoldView> others;           // the next ones, at most kHoldsShownMax with the first
   uint64_t holds = 0;                     // all of them
-  uint64_t waiters = 0;                   // A free lock has some while its hand-over is deferred.
+  uint64_t waiters = 0;                   // At a free lock, they are absent or deferred.
   HoldEnd previous = HoldEnd::kReleased;  // how the last exclusive hold has ended
 };
 inline constexpr size_t kHoldsShownMax = 100;
@@ -587,6 +598,7 @@ struct WaiterView {
   uint64_t of = 0;
   int64_t waiting_ms = 0;   // at this name
   bool is_convert = false;  // it has the lock, in another mode
+  bool is_absent = false;
 };
 struct SessionView {
   SessionId session;

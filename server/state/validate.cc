@@ -137,6 +137,9 @@ void Check(Checker& check, const CloseSession& c, const Settings&) {
 void Check(Checker& check, const Disconnect& c, const Settings&) {
   check.Id("session_id", c.session.value());
 }
+void Check(Checker& check, const MarkAbsent& c, const Settings&) {
+  check.Id("session_id", c.session.value());
+}
 void CheckMode(Checker& check, LockMode mode, uint64_t permits, uint64_t of) {
   check.True(FindLockMode(mode) != nullptr, "mode is unknown to this version of lockd");
   if (mode == LockMode::kPermits) {
@@ -314,13 +317,17 @@ uint32_t NeededLevel(const OpenAndAcquire& /*command*/) {
   return 5;
 }
 uint32_t NeededLevel(const CloseSession& c) {
+  if (c.is_cut_off) return 6;
   return c.nonce.empty() && !c.is_unused ? 1 : 5;
 }
 uint32_t NeededLevel(const AttachSession& c) {
   return c.skips_confirmation ? 4 : 1;
 }
-uint32_t NeededLevel(const AbandonSession& /*command*/) {
-  return 5;
+uint32_t NeededLevel(const AbandonSession& c) {
+  return c.is_lost ? 6 : 5;
+}
+uint32_t NeededLevel(const MarkAbsent& /*command*/) {
+  return 6;
 }
 uint32_t NeededLevel(const SetPolicy& c) {
   return HasLevel3Limits(c.policy) ? 3 : 2;

@@ -369,7 +369,8 @@ void LogChecker::TellEnds(raft::Index index, const state::ApplyResult& result) {
   for (const state::Event& event : result.events) {
     const auto* ended = std::get_if<state::SessionEnded>(&event);
     if (ended != nullptr && ended->reason != state::SessionEndReason::kClosed &&
-        ended->reason != state::SessionEndReason::kGivenBack) {
+        ended->reason != state::SessionEndReason::kGivenBack &&
+        ended->reason != state::SessionEndReason::kCutOff) {
       listeners_.on_session_expired(ended->session);
     }
   }

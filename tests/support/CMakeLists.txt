@@ -5,7 +5,7 @@ lockd_library(lockd_raft_checks SOURCES raft/describe.cc raft/invariants.cc DEPS
 
 # The oracle of server/state and the streams of commands that it is compared on.
 lockd_library(lockd_state_oracle
-  SOURCES command_stream.cc command_stream_cluster.cc describe_state.cc naive_lock_database.cc naive_lock_database_deadlocks.cc naive_lock_database_locks.cc
+  SOURCES command_stream.cc command_stream_cluster.cc describe_state.cc naive_lock_database.cc naive_lock_database_absences.cc naive_lock_database_deadlocks.cc naive_lock_database_locks.cc
     naive_lock_database_marks.cc naive_lock_database_reads.cc oracle_check.cc
   DEPS lockd_state)
 

@@ -199,6 +199,10 @@ Command CommandStream::SomeCommand() {
   if (OneIn(25)) return ClusterCommand();
   if (OneIn(feature_level_ > 1 ? 12 : 100)) return UnlockCommand();
   Client& client = SomeClient();
+  if (OneIn(feature_level_ >= 6 ? 10 : 400)) {
+    if (OneIn(3)) return MarkAbsent{client.session, SomeEpoch(client)};
+    return AttachSession{client.session, client.nonce};
+  }
   if (!client.sent.empty() && OneIn(6)) {
     Command again = client.sent[choose_(client.sent.size())];
     // Usually on the connection that the session is attached to now.
@@ -251,14 +255,14 @@ Command CommandStream::SessionCommand() {
                             OneIn(4)   ? ""
                             : OneIn(5) ? NonceOf(choose_(4))
                                        : client.nonce,
-                            OneIn(2)};
+                            OneIn(2), OneIn(feature_level_ >= 6 ? 2 : 40)};
       }
       return CloseSession{client.session, SomeEpoch(client)};
     case 3:
     case 4:
       if (OneIn(feature_level_ >= 5 ? 3 : 40)) {
         return AbandonSession{client.session, OneIn(6) ? NonceOf(choose_(4)) : client.nonce,
-                              Duration({0, 1, 5, 20, 2'000})};
+                              Duration({0, 1, 5, 20, 2'000}), OneIn(feature_level_ >= 6 ? 4 : 40)};
       }
       return Disconnect{client.session, SomeEpoch(client)};
     default: {

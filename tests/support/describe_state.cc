@@ -138,6 +138,8 @@ const char* Name(SessionEndReason reason) {
       return "refounded";
     case SessionEndReason::kGivenBack:
       return "given-back";
+    case SessionEndReason::kCutOff:
+      return "cut-off";
     case SessionEndReason::kRevoked:
       return "revoked";
   }
@@ -189,7 +191,7 @@ std::string Text(const TakeOverSession& c) {
 }
 std::string Text(const AbandonSession& c) {
   return StrCat("abandon s", c.session.value(), " nonce ", EscapeName(c.nonce), " grace ",
-                c.grace_ms);
+                c.grace_ms, c.is_lost ? " lost" : "");
 }
 std::string Text(const KeepAlives& c) {
   std::string text = "keep-alive";
@@ -203,8 +205,11 @@ std::string Text(const KeepAlives& c) {
 }
 std::string Text(const CloseSession& c) {
   return StrCat("close s", c.session.value(), "/", c.epoch.value(),
-                c.nonce.empty() ? "" : " nonce ", EscapeName(c.nonce),
-                c.is_unused ? " unused" : "");
+                c.nonce.empty() ? "" : " nonce ", EscapeName(c.nonce), c.is_unused ? " unused" : "",
+                c.is_cut_off ? " cut off" : "");
+}
+std::string Text(const MarkAbsent& c) {
+  return StrCat("mark-absent s", c.session.value(), "/", c.epoch.value());
 }
 std::string Text(const EndSession& c) {
   return StrCat("end-session s", c.session.value(), c.is_now ? " now" : "");
@@ -383,7 +388,7 @@ std::string Describe(const LockView& lock) {
 std::string Describe(const WaiterView& w) {
   return StrCat("s", w.session.value(), " ", EscapeName(w.owner_id), " #", w.acquire.value(), " ",
                 Mode(w.mode, w.permits, w.of), " for ", w.waiting_ms,
-                w.is_convert ? " converts" : "");
+                w.is_convert ? " converts" : "", w.is_absent ? " absent" : "");
 }
 
 std::string Describe(const SessionView& s) {

@@ -60,6 +60,7 @@ HoldEnd EndOfHolds(SessionEndReason reason) {
   switch (reason) {
     case SessionEndReason::kClosed:
     case SessionEndReason::kGivenBack:
+    case SessionEndReason::kCutOff:
       return HoldEnd::kReleased;
     case SessionEndReason::kExpired:
       return HoldEnd::kExpired;
@@ -90,6 +91,7 @@ ApplyResult NaiveLockDatabase::Apply(ClusterTime time, const Batch* batch) {
   ApplyResult result;
   hand_on_budget_ = settings_.cleanup_holds_max;
   mark_budget_ = settings_.cleanup_holds_max;
+  sweep_budget_ = settings_.cleanup_holds_max;
   HandOn();  // what the last entry left
   CleanUp();
   ForgetOldEnds();
@@ -101,6 +103,7 @@ ApplyResult NaiveLockDatabase::Apply(ClusterTime time, const Batch* batch) {
       HandOn();
     }
   }
+  ContinueSweeps();
   MarkForWaiters();
   result.events = std::move(events_);
   return result;
@@ -150,13 +153,7 @@ void NaiveLockDatabase::CleanUp() {
         if (session.end_deadline) {
           ContinueEnd(session, budget);
         } else {
-          const bool by_grace =
-              session.grace_deadline && *session.grace_deadline <= session.ttl_deadline;
-          BeginEnd(session,
-                   session.is_revoked ? SessionEndReason::kRevoked
-                   : by_grace         ? SessionEndReason::kDisconnected
-                                      : SessionEndReason::kExpired,
-                   first->deadline, budget);
+          BeginEnd(session, session.ReasonOfExpiry(), first->deadline, budget);
         }
         break;
       }
@@ -197,6 +194,7 @@ void NaiveLockDatabase::BeginEnd(Session& session, SessionEndReason reason, Clus
   events_.push_back(SessionEnded{session.id, reason});
   session.end_deadline = deadline;
   session.end_reason = reason;
+  session.sweep_from.reset();
   session.kept_until = time_ + kEndedSessionKeptMs;
   --budget;
   ContinueEnd(session, budget);
@@ -328,6 +326,7 @@ SessionResult NaiveLockDatabase::Attach(Session& session) {
   result.epoch = session.epoch;
   result.found = true;
   result.outcomes.assign(session.outcomes.begin(), session.outcomes.end());
+  SetAbsent(session, false);
   return result;
 }
 
@@ -347,8 +346,9 @@ CommandResult NaiveLockDatabase::Do(const KeepAlives& command) {
 }
 
 CommandResult NaiveLockDatabase::Do(const CloseSession& command) {
-  const SessionEndReason reason =
-      command.is_unused ? SessionEndReason::kGivenBack : SessionEndReason::kClosed;
+  const SessionEndReason reason = command.is_unused    ? SessionEndReason::kGivenBack
+                                  : command.is_cut_off ? SessionEndReason::kCutOff
+                                                       : SessionEndReason::kClosed;
   if (!command.nonce.empty()) return CloseByNonce(command, reason);
   const Refusal refusal = CheckConnection(command.session, command.epoch);
   if (refusal != Refusal::kNone) return Refused(refusal);
@@ -363,8 +363,7 @@ CommandResult NaiveLockDatabase::CloseByNonce(const CloseSession& command,
   if (session == nullptr) return Refused(Refusal::kSessionEnded);
   const bool has_revoked = !session->revoked_acquires.empty();
   if (session->end_deadline && session->nonce == command.nonce && !has_revoked &&
-      (session->end_reason == SessionEndReason::kClosed ||
-       session->end_reason == SessionEndReason::kGivenBack)) {
+      EndOfHolds(session->end_reason) == HoldEnd::kReleased) {
     return Gives(CloseResult{CloseOutcome::kAlreadyClosed});
   }
   if (!CanBeRenewed(*session)) return Refused(Refusal::kSessionEnded);
@@ -399,7 +398,10 @@ CommandResult NaiveLockDatabase::Do(const AbandonSession& command) {
   Session* session = Find(command.session);
   if (session == nullptr || !IsLive(*session)) return Refused(Refusal::kSessionEnded);
   if (session->nonce != command.nonce) return Refused(Refusal::kWrongSecret);
-  if (session->grace_ms != 0) {
+  if (command.is_lost) {
+    uint64_t budget = settings_.cleanup_holds_max;
+    BeginEnd(*session, session->ReasonOfExpiry(), time_, budget);
+  } else if (session->grace_ms != 0) {
     session->grace_deadline = std::min(session->grace_deadline.value_or(After(session->grace_ms)),
                                        After(command.grace_ms));
   }
@@ -414,6 +416,7 @@ CommandResult NaiveLockDatabase::Do(const EndSession& command) {
   }
   if (!command.is_now) {
     session->is_revoked = true;
+    if (feature_level_ >= 6) SetAbsent(*session, true);
     return Gives(EndSessionResult{Kind::kRevoked, session->Deadline()});
   }
   uint64_t budget = settings_.cleanup_holds_max;

@@ -79,6 +79,8 @@ class NaiveLockDatabase {
     ClusterTime kept_until;
     bool end_is_done = false;  // clean-up has removed all its acquires, or found none left
     bool is_revoked = false;   // by an operator: it is not renewed any more
+    bool is_absent = false;
+    std::optional<Sequence> sweep_from;
 
     std::set<Sequence> revoked_acquires;  // its owner has not confirmed it yet
 
@@ -86,6 +88,11 @@ class NaiveLockDatabase {
     std::map<Sequence, Reply> replies;
     std::map<Sequence, AcquireResult> outcomes;
 
+    [[nodiscard]] SessionEndReason ReasonOfExpiry() const {
+      if (is_revoked) return SessionEndReason::kRevoked;
+      return grace_deadline == Deadline() ? SessionEndReason::kDisconnected
+                                          : SessionEndReason::kExpired;
+    }
     [[nodiscard]] ClusterTime Deadline() const {
       return grace_deadline ? std::min(ttl_deadline, *grace_deadline) : ttl_deadline;
     }
@@ -116,6 +123,7 @@ class NaiveLockDatabase {
 
     // kWaits: at the first name that it has not taken.
     uint64_t position = 0;
+    bool is_absent = false;
     std::optional<ClusterTime> wait_deadline;
     std::optional<ClusterTime> came;  // to this name, if the feature level is one that notes it
 
@@ -184,6 +192,7 @@ class NaiveLockDatabase {
   CommandResult CloseByNonce(const CloseSession& command, SessionEndReason reason);
   CommandResult Do(const AbandonSession& command);
   CommandResult Do(const Disconnect& command);
+  CommandResult Do(const MarkAbsent& command);
   CommandResult Do(const EndSession& command);
   CommandResult Do(const Unlock& command);
   CommandResult Do(const Bootstrap& command);
@@ -229,6 +238,11 @@ class NaiveLockDatabase {
   [[nodiscard]] FencingToken FenceFloor(const Request& request) const;
   [[nodiscard]] Grant GrantOf(const Request& hold) const;  // as of now
 
+  void SetAbsent(Session& session, bool is_absent);
+  void SetAbsent(Request& request, bool is_absent);
+  void Sweep(Session& session);
+  void ContinueSweeps();
+
   // The conversion that waits at a name; nullptr: none.
   [[nodiscard]] const Request* ConversionAt(const std::string& name) const;
   AcquireResult Convert(Session& session, const Acquire& command);
@@ -242,7 +256,8 @@ class NaiveLockDatabase {
   // Whether the owner of this hold waits for the request, as far as that says so.
   [[nodiscard]] static bool SaysWhoWaits(const Request& request, const Request& hold);
   // The waiting requests that this one waits for.
-  [[nodiscard]] std::vector<const Request*> WaitedForBy(const Request& request) const;
+  [[nodiscard]] std::vector<const Request*> WaitedForBy(const Request& request,
+                                                        const Request& start) const;
   [[nodiscard]] bool WaitsForItself(const Request& request) const;
 
   [[nodiscard]] bool IsInTheWay(const Request& hold, const Claim& claim) const;
@@ -303,6 +318,7 @@ class NaiveLockDatabase {
   std::set<std::string> fresh_;          // within one command or one step of clean-up
   uint64_t hand_on_budget_ = 0;          // of the entry
   uint64_t mark_budget_ = 0;
+  uint64_t sweep_budget_ = 0;
   std::vector<Event> events_;
 };
 

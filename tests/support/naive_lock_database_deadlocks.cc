@@ -21,13 +21,14 @@ bool NaiveLockDatabase::SaysWhoWaits(const Request& request, const Request& hold
 }
 
 std::vector<const NaiveLockDatabase::Request*> NaiveLockDatabase::WaitedForBy(
-    const Request& request) const {
+    const Request& request, const Request& start) const {
   std::vector<const Request*> all;
   const Claim& claim = request.next();
   for (const auto& [id, other] : requests_) {
     if (&other == &request) continue;
     const bool is_before =
-        !request.is_conversion() && (other.is_conversion() || other.position < request.position);
+        !request.is_conversion() &&
+        (other.is_conversion() || (other.position < request.position && &other != &start));
     if (other.waits() && other.next().name == claim.name && is_before &&
         WaitsForMode(claim, other.next())) {
       all.push_back(&other);
@@ -54,7 +55,7 @@ bool NaiveLockDatabase::WaitsForItself(const Request& request) const {
   while (!next.empty()) {
     const Request* const from = next.back();
     next.pop_back();
-    for (const Request* to : WaitedForBy(*from)) {
+    for (const Request* to : WaitedForBy(*from, request)) {
       if (to == &request) return true;
       if (reached.insert(to).second) next.push_back(to);
     }

@@ -148,7 +148,7 @@ AcquireResult NaiveLockDatabase::Execute(Session& session, const Acquire& comman
       limit != LimitKind::kNone) {
     return Outcome(AcquireOutcomeKind::kLimit, limit);
   }
-  const uint64_t names = CountTakeable(request);
+  uint64_t names = CountTakeable(request);
   const bool must_wait = names < request.claims.size();
   LimitKind limit = LimitKind::kNone;
   if (must_wait) {
@@ -156,6 +156,8 @@ AcquireResult NaiveLockDatabase::Execute(Session& session, const Acquire& comman
       MarkForTry(request.claims[names], nullptr);
       return Outcome(AcquireOutcomeKind::kBusy);
     }
+    request.is_absent = session.is_absent;
+    if (request.is_absent) names = 0;
     limit = QueueLimit(session.id, request.claims.size() - names);
   }
   if (limit == LimitKind::kNone && names > 0) limit = HoldLimit(session.id, names);
@@ -261,14 +263,14 @@ bool NaiveLockDatabase::FitsHolds(const Claim& claim, const Request* except) con
 bool NaiveLockDatabase::CanTake(const Claim& claim, uint64_t position) const {
   const bool must_wait = std::any_of(requests_.begin(), requests_.end(), [&](const auto& r) {
     const Request& other = r.second;
-    return other.waits() && other.next().name == claim.name &&
+    return other.waits() && !other.is_absent && other.next().name == claim.name &&
            (other.is_conversion() || other.position < position) && Conflict(other.next(), claim);
   });
   return !must_wait && FitsHolds(claim, nullptr);
 }
 
 bool NaiveLockDatabase::CanGoOn(const Request& request) const {
-  if (!request.waits()) return false;
+  if (!request.waits() || request.is_absent) return false;
   if (request.is_conversion()) {
     return FitsHolds(request.next(), &requests_.at({request.session, request.converts}));
   }
@@ -400,6 +402,10 @@ uint64_t NaiveLockDatabase::LookAt(Request& request) {
   if (request.is_conversion() &&
       IsDead(requests_.at({request.session, request.converts}).hold_deadline)) {
     Finish(request, Outcome(AcquireOutcomeKind::kNoHold));
+    return 0;
+  }
+  if (!request.is_conversion() && sessions_.at(request.session).is_absent) {
+    SetAbsent(request, true);
     return 0;
   }
   const uint64_t names = request.is_conversion() ? 1 : CountTakeable(request);

@@ -116,7 +116,7 @@ bool NaiveLockDatabase::IsInTheWay(const Request& hold, const Claim& claim) cons
 bool NaiveLockDatabase::IsWaitedForAt(const Request& hold, const std::string& name) const {
   const Request* first_for_permits = nullptr;
   for (const auto& [id, other] : requests_) {
-    if (!other.waits() || other.next().name != name) continue;
+    if (!other.waits() || other.is_absent || other.next().name != name) continue;
     if (other.session == hold.session && other.converts == hold.acquire) continue;
     if (other.next().mode != LockMode::kPermits) {
       if (IsInTheWay(hold, other.next())) return true;
@@ -170,6 +170,8 @@ void NaiveLockDatabase::MarkForWaiters() {
 
 void NaiveLockDatabase::RememberEnd(const Request& hold, HoldEnd end, bool is_unused) {
   if (feature_level_ < kLevelOfEnds) return;
+  const bool is_cut_off = sessions_.at(hold.session).end_reason == SessionEndReason::kCutOff;
+  if (end == HoldEnd::kReleased && is_cut_off) end = HoldEnd::kUnknown;
   for (const Claim& claim : hold.claims) {
     if (claim.mode != LockMode::kExclusive) continue;
     if (end != HoldEnd::kReleased) {

@@ -78,6 +78,7 @@ std::vector<WaiterView> NaiveLockDatabase::GetQueue(const std::string& name,
     // A conversion precedes all other requests.
     WaiterView& view = queue[request.is_conversion() ? 0 : request.position];
     view.is_convert = request.is_conversion();
+    view.is_absent = request.is_absent;
     view.session = request.session;
     view.owner_id = OwnerOf(request.session);
     view.acquire = request.acquire;
@@ -178,6 +179,8 @@ uint64_t NaiveLockDatabase::waiter_count() const {
 
 bool NaiveLockDatabase::HasBacklog() const {
   return NextDeadline() <= time_ ||
+         std::any_of(sessions_.begin(), sessions_.end(),
+                     [](const auto& s) { return s.second.sweep_from.has_value(); }) ||
          std::any_of(requests_.begin(), requests_.end(),
                      [this](const auto& r) { return CanGoOn(r.second) || IsDueForMark(r.second); });
 }

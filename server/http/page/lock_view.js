@@ -63,7 +63,8 @@ function holdersCard({holders, holds, permits_in_use}, now) {
 }
 
 /** @param {Waiter} waiter @param {ExplainedLock} lock */
-function blocker({blocked_by: by, mode: wanted}, {holders, holds}) {
+function blocker({blocked_by: by, mode: wanted, is_absent}, {holders, holds}) {
+  if (is_absent) return ["absent", dim("; it is passed over until its client reconnects")];
   if (!by) return dim(holds > holders.length ? "a holder that is not listed" : "nothing; it is about to be granted");
   if (by.position) return [ownerLink(by), dim(`, ahead at position ${by.position}`)];
   if (wanted === "permits" && by.mode === "permits") return ["too few free permits", dim("; the oldest holder is "), ownerLink(by)];

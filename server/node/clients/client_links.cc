@@ -297,10 +297,9 @@ void ClientLinks::Refuse(ConnectionId id, pb::ErrorCode code, absl::string_view 
 
 void ClientLinks::Distrust(ConnectionId id, absl::string_view message) {
   if (!IsOpen(id)) return;
-  const size_t other_orphans = orphans_.size();
+  for (const SessionId session : Find(id)->sessions) bound_.at(session).starts_grace = false;
   // UNAVAILABLE makes the client dial again, perhaps with a new certificate.
   Refuse(id, pb::ERROR_CODE_UNAVAILABLE, message);
-  orphans_.resize(other_orphans);
 }
 
 void ClientLinks::RefuseAll(pb::ErrorCode code, absl::string_view message) {
@@ -313,7 +312,10 @@ void ClientLinks::Forget(ConnectionId id) {
   context_.budget.Spend(kUnbindInstructions * place->second.sessions.size());
   for (const SessionId session : place->second.sessions) {
     const auto bound = bound_.find(session);
-    if (bound->second.starts_grace) orphans_.push_back({session, bound->second.epoch});
+    orphans_.push_back({.binding = {session, bound->second.epoch},
+                        .starts_grace = bound->second.starts_grace,
+                        .is_polling = bound->second.is_polling,
+                        .had_requests = place->second.in_flight > 0});
     bound_.erase(bound);
   }
   frame_deadlines_.OnWhole(id);
@@ -485,7 +487,8 @@ void ClientLinks::Bind(ConnectionId id, SessionBinding binding) {
     LOCKD_REACH(kConnectionClosedWhileOpening);
     // The open may have taken a lock, of which its client knows nothing.
     const bool has_acquired = context_.database->HasReply(binding.session, state::kFirstSequence);
-    if (binding.epoch == ConnectionEpoch{1} && has_acquired) orphans_.push_back(binding);
+    orphans_.push_back(
+        {.binding = binding, .starts_grace = binding.epoch == ConnectionEpoch{1} && has_acquired});
     return;
   }
   connection->superseded.erase(binding.session);
@@ -557,8 +560,8 @@ void ClientLinks::UnbindAll() {
   orphans_.clear();  // only a leader reports a disconnect
 }
 
-SessionBinding ClientLinks::TakeOrphan() {
-  const SessionBinding orphan = orphans_.front();
+Orphan ClientLinks::TakeOrphan() {
+  const Orphan orphan = orphans_.front();
   orphans_.pop_front();
   return orphan;
 }

@@ -4,9 +4,9 @@
 // A session is bound to one connection at a time, with the epoch that its opening or attaching
 // raised; what names a session comes from the connection that it is bound to, or is refused. Only a
 // serving leader has bindings. When a connection ends, its bindings become orphans, which
-// CommandRequests takes: for sessions with a disconnect grace it has the disconnect logged.
+// Disconnects takes.
 //
-// A binding becomes an orphan only if its epoch is the first, or the client has pinged with it.
+// An orphan starts the grace only if its epoch is the first, or the client has pinged with it.
 // Otherwise it may come from a delayed attach, and the client may be pinging a deposed leader on
 // another connection. See docs/internals/model.md.
 //
@@ -50,6 +50,13 @@ struct SessionBinding {
   SessionId session;
   ConnectionEpoch epoch;
   friend bool operator==(const SessionBinding&, const SessionBinding&) = default;
+};
+
+struct Orphan {
+  SessionBinding binding;
+  bool starts_grace = false;
+  bool is_polling = false;    // its client may be between two polls
+  bool had_requests = false;  // unanswered ones, so an acquire may yet join a queue
 };
 
 class ClientLinks {
@@ -152,6 +159,8 @@ class ClientLinks {
   void Unbind(SessionId session);
   // Records that the client has pinged with the epoch of this session, which must be bound.
   void OnPinged(SessionId session) { bound_.at(session).starts_grace = true; }
+  // Records that the client of this bound session may disconnect between two polls.
+  void OnPolling(SessionId session) { bound_.at(session).is_polling = true; }
   // The epoch with which the session is bound to this very connection.
   [[nodiscard]] std::optional<ConnectionEpoch> EpochOn(ConnectionId id, SessionId session) const;
   // It was attached here, and since then on another connection.
@@ -168,7 +177,7 @@ class ClientLinks {
   void UnbindAll();
   [[nodiscard]] bool has_orphans() const { return !orphans_.empty(); }
   // Removes and returns the oldest orphan, which must exist.
-  [[nodiscard]] SessionBinding TakeOrphan();
+  [[nodiscard]] Orphan TakeOrphan();
 
  private:
   struct Identity {
@@ -212,6 +221,7 @@ class ClientLinks {
     ConnectionId connection;
     ConnectionEpoch epoch;
     bool starts_grace = false;  // when the connection closes
+    bool is_polling = false;
   };
 
   // Null: it is gone.
@@ -241,7 +251,7 @@ class ClientLinks {
   std::deque<HelloDeadline> hello_deadlines_;  // in order of connecting, hence of deadline
   std::deque<Poll> polls_;                     // oldest first
   FrameDeadlines<ConnectionId> frame_deadlines_;
-  std::deque<SessionBinding> orphans_;
+  std::deque<Orphan> orphans_;
   std::vector<ConnectionId> closed_;
   uint64_t plain_count_ = 0;
   std::optional<ConnectionId> tell_from_;  // where TellParked goes on

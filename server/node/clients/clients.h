@@ -37,6 +37,7 @@
 #include "server/node/clients/request_router.h"
 #include "server/node/clients/requests/answers.h"
 #include "server/node/clients/requests/command_requests.h"
+#include "server/node/clients/requests/disconnects.h"
 #include "server/node/clients/requests/freshness.h"
 #include "server/node/clients/requests/group_commit.h"
 #include "server/node/clients/requests/keep_alive_collector.h"
@@ -146,6 +147,7 @@ class Clients {
   GroupCommit group_commit_{context_.options};
   Answers answers_{context_, links_, tenants_};
   CommandRequests commands_;
+  Disconnects disconnects_{context_, links_, group_commit_};
   QuotaGate quota_gate_{context_, links_, tenants_, connection_quota_, commands_};
   PolicyChanges policy_changes_{context_,       peers_.formation(), links_,
                                 peers_.links(), commands_,          group_commit_};

@@ -179,7 +179,7 @@ LocalTime Proposer::CommandsDueAt() const {
   if (lock == state::kNoRecord) return context_.now;
   // The holder of a cached lock releases it only when it hears of a waiter.
   const state::HoldSlot hold = locks[lock].first_hold;
-  if (hold != state::kNoRecord && locks.hold(hold).awaits_mark()) return context_.now;
+  if (hold == state::kNoRecord || locks.hold(hold).awaits_mark()) return context_.now;
   if (raft().applied_index() == raft().last_index()) return expects_release_until_;
   // The entry in flight is probably a release. If the queue is empty, that frees the lock.
   return locks[lock].waiter_count > 0 ? kNeverLocal : context_.now;

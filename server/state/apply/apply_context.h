@@ -29,6 +29,7 @@ class ApplyContext {
     result_ = result;
     grant_budget_ = Budget(settings.cleanup_holds_max);
     notice_budget_ = Budget(settings.cleanup_holds_max);
+    sweep_budget_ = Budget(settings.cleanup_holds_max);
     deadlock_budget_ = Budget(kCycleLooksPerEntryMax);
     if (records_changes) changes_.Start();
   }
@@ -58,6 +59,8 @@ class ApplyContext {
   [[nodiscard]] Budget& grant_budget() { return grant_budget_; }
   // Limits the holds that are marked as wanted.
   [[nodiscard]] Budget& notice_budget() { return notice_budget_; }
+  // Limits the acquires that are visited because their session has left or returned.
+  [[nodiscard]] Budget& sweep_budget() { return sweep_budget_; }
   // Limits the holds and waiters that deadlock searches visit.
   [[nodiscard]] Budget& deadlock_budget() { return deadlock_budget_; }
 
@@ -67,6 +70,7 @@ class ApplyContext {
   std::vector<LockSlot> freed_locks_;
   Budget grant_budget_;
   Budget notice_budget_;
+  Budget sweep_budget_;
   Budget deadlock_budget_;
 };
 

@@ -82,9 +82,10 @@ class Search {
     const LockRecord& record = locks_[lock];
     if (record.modes == kNoRecord) return BitOf(LockMode::kExclusive);
     uint32_t modes = 0;
-    const auto& first = locks_.mode_slab()[record.modes].first_waiter;
-    for (size_t mode = 0; mode < first.size(); ++mode) {
-      modes |= uint32_t{first[mode] != kNoRecord} << mode;
+    const ModeCounts& counts = locks_.mode_slab()[record.modes];
+    for (size_t mode = 0; mode < kLockModeEnd; ++mode) {
+      const bool waits = counts.first_waiter[mode] != kNoRecord || counts.absent_waiters[mode] > 0;
+      modes |= uint32_t{waits} << mode;
     }
     return modes;
   }
@@ -108,7 +109,8 @@ class Search {
       id = locks_.waiter(id).previous;
       if (!Look()) return;
       const uint32_t mode = BitOf(locks_.waiter(id).spec.mode);
-      if ((modes & mode) == 0) continue;
+      // The start request is ahead of others only if it has just stopped blocking them.
+      if ((modes & mode) == 0 || id == reached_.front().waiter) continue;
       modes &= ~mode;
       GoTo(id);
     }

@@ -142,6 +142,10 @@ std::optional<uint64_t> Granter::Serve(WaiterSlot slot) {
     return std::nullopt;
   }
   if (queued.is_conversion()) return ServeConversion(slot);
+  if (session.is_absent) {  // The sweep has not reached this waiter yet.
+    waiters_.SetAbsent(slot, true);
+    return std::nullopt;
+  }
   const size_t further = tables_.locks.CountOpen(queued.spec.more->also);
   const LimitKind limit = HoldLimit(tables_, queued.session_slot, 1 + further);
   if (limit != LimitKind::kNone) {
@@ -152,7 +156,8 @@ std::optional<uint64_t> Granter::Serve(WaiterSlot slot) {
   if (further < waiter.spec.more->also.size()) {
     context_.changes().RecordWaiter(LockChangeKind::kLeft, slot);
     waiters_.Dequeue(slot);
-    MoveToNextQueue(std::move(waiter), 1 + further);
+    const LockSlot lock = waiter.lock;
+    waiters_.FinishIfDeadlocked(waiters_.Enqueue(lock, std::move(waiter), 1 + further));
     return further;
   }
   waiters_.Dequeue(slot);
@@ -173,16 +178,6 @@ std::optional<uint64_t> Granter::ServeConversion(WaiterSlot slot) {
   context_.changes().BeginServing(waiter);
   ReportGrant(waiter, holds_.Convert(hold, waiter.acquire, waiter.spec.mode));
   return 0;
-}
-
-void Granter::MoveToNextQueue(WaiterRecord waiter, size_t available) {
-  const LockSlot lock = waiter.lock;
-  const bool is_inherited = waiter.spec.more->is_inherited;
-  const WaiterSlot slot = waiters_.Enqueue(lock, std::move(waiter), available);
-  if (is_inherited) return;
-  std::vector<CycleStep> cycle = waiters_.FindDeadlock(slot);
-  if (cycle.empty()) return;
-  waiters_.Finish(slot, NotGranted(AcquireOutcomeKind::kDeadlock), std::move(cycle));
 }
 
 void Granter::ReportGrant(const WaiterRecord& waiter, const Grant& grant) {

@@ -67,12 +67,10 @@ class Granter {
   bool ServeAndCharge(WaiterSlot slot, bool is_fresh);
   // Lets the next waiter of a lock take it, and returns the number of further names that the waiter
   // took in the same step. Removes the waiter and returns nullopt instead if it has timed out or
-  // would exceed a limit, or if its session or the hold that it converts is dead.
+  // would exceed a limit, or if its session or the hold that it converts is dead. Also returns
+  // nullopt if the waiter becomes absent.
   std::optional<uint64_t> Serve(WaiterSlot slot);
   std::optional<uint64_t> ServeConversion(WaiterSlot slot);
-  // Reserves `available` names and queues the request at its next name. If waiting there forms a
-  // cycle, ends the request with kDeadlock, unless the request has `is_inherited`.
-  void MoveToNextQueue(WaiterRecord waiter, size_t available);
   void ReportGrant(const WaiterRecord& waiter, const Grant& grant);
 
   Tables& tables_;

@@ -106,13 +106,15 @@ AcquireResult LockCommands::Execute(SessionSlot session, const Acquire& command)
     }
     return NotGranted(AcquireOutcomeKind::kBusy);
   }
-  LimitKind limit = WaitLimit(tables_, session, names - available);
-  if (limit == LimitKind::kNone && available > 0) limit = HoldLimit(tables_, session, available);
+  WaiterRecord record = MakeWaiter(tables_, session, command);
+  record.is_absent = tables_.sessions[session].is_absent;
+  const size_t reserved = record.is_absent ? 0 : available;
+  LimitKind limit = WaitLimit(tables_, session, names - reserved);
+  if (limit == LimitKind::kNone && reserved > 0) limit = HoldLimit(tables_, session, reserved);
   if (limit != LimitKind::kNone) return OverLimit(limit);
 
   if (lock == kNoRecord) lock = locks.Create(name);
-  const WaiterSlot waiter =
-      waiters_.Enqueue(lock, MakeWaiter(tables_, session, command), available);
+  const WaiterSlot waiter = waiters_.Enqueue(lock, std::move(record), reserved);
   if (RemoveIfDeadlocked(waiter)) return NotGranted(AcquireOutcomeKind::kDeadlock);
   AcquireResult queued = NotGranted(AcquireOutcomeKind::kQueued);
   queued.waiters_before = locks[locks.waiter(waiter).lock].waiter_count - 1;
@@ -186,7 +188,7 @@ ReleaseResult LockCommands::Execute(SessionSlot session, const Release& command)
     LOCKD_REACH(kReleaseOfStaleToken);
     return {ReleaseOutcome::kStale};
   }
-  releaser_.End(hold, HoldEnd::kReleased, command.is_unused);
+  releaser_.End(hold, HoldEnd::kReleased, command.is_unused ? HoldUse::kUnused : HoldUse::kUsed);
   granter_.HandOver();
   return {ReleaseOutcome::kReleased};
 }
@@ -287,7 +289,7 @@ std::optional<ReconcileResult> LockCommands::Execute(SessionSlot session,
         continue;
       }
       LOCKD_REACH(kReconcileReleasesOrphan);
-      releaser_.End(ref.hold(), HoldEnd::kReleased, /*is_unused=*/true);
+      releaser_.End(ref.hold(), HoldEnd::kReleased, HoldUse::kUnused);
       ++result.released;
     } else if (waiters_.Cancel(ref.waiter()).kind == AcquireOutcomeKind::kCancelled) {
       LOCKD_REACH(kReconcileCancelsOrphan);

@@ -21,16 +21,21 @@
 
 namespace lockd::state {
 
+// What the client has done under a hold that it releases.
+enum class HoldUse : uint8_t {
+  kUsed,
+  kUnused,  // `at_least_ms` does not apply, and the record of how the previous hold ended stays.
+  kCutOff,  // The next holder is told kUnknown.
+};
+
 class Releaser {
  public:
   Releaser(Tables& tables, ApplyContext& context, ContentionNotices& notices, Holds& holds,
            Waiters& waiters)
       : tables_(tables), context_(context), notices_(notices), holds_(holds), waiters_(waiters) {}
 
-  // Ends a granted hold, and frees or delays its names. Returns the number of names. `is_unused`
-  // means that the client did no work under the hold, so `at_least_ms` does not apply and a release
-  // does not clear the record of how the previous hold ended.
-  uint64_t End(HoldSlot slot, HoldEnd end, bool is_unused = false);
+  // Ends a granted hold, and frees or delays its names. Returns the number of names.
+  uint64_t End(HoldSlot slot, HoldEnd end, HoldUse use = HoldUse::kUsed);
   // Handles the deadline of a hold: ends a granted hold, or frees a delayed one. Returns the number
   // of names.
   uint64_t Expire(HoldSlot slot);

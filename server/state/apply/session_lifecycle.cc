@@ -20,6 +20,7 @@ HoldEnd HoldEndOf(SessionEndReason reason) {
   switch (reason) {
     case SessionEndReason::kClosed:
     case SessionEndReason::kGivenBack:
+    case SessionEndReason::kCutOff:
       return HoldEnd::kReleased;
     case SessionEndReason::kExpired:
       return HoldEnd::kExpired;
@@ -43,7 +44,13 @@ SessionEndReason ReasonOfExpiry(const Session& session) {
 }
 
 SessionEndReason ReasonOf(const CloseSession& command) {
-  return command.is_unused ? SessionEndReason::kGivenBack : SessionEndReason::kClosed;
+  if (command.is_unused) return SessionEndReason::kGivenBack;
+  return command.is_cut_off ? SessionEndReason::kCutOff : SessionEndReason::kClosed;
+}
+
+HoldUse HoldUseOf(SessionEndReason reason) {
+  if (reason == SessionEndReason::kGivenBack) return HoldUse::kUnused;
+  return reason == SessionEndReason::kCutOff ? HoldUse::kCutOff : HoldUse::kUsed;
 }
 
 // Returns true if the session's only acquire is a hold whose maximum has passed for its client.
@@ -83,6 +90,7 @@ CommandResult SessionLifecycle::Apply(const OpenSession& command) {
     tables_.deadlines.Move(session.deadline_handle, renewed);
     LOCKD_REACH(kNonceFindsLiveSession);
     opened.found = true;
+    absences_.Set(slot, false);
   } else {
     const LimitKind limit = SessionLimit(tables_, *command.principal);
     if (limit != LimitKind::kNone) return Refused(Refusal::kLimit, limit);
@@ -140,6 +148,7 @@ CommandResult SessionLifecycle::Attach(SessionSlot slot) {
   for (const auto& [acquire, outcome] : session.outcomes) {
     attached.outcomes.emplace_back(acquire, outcome.result);
   }
+  absences_.Set(slot, false);  // The resulting grants are events.
   return result;
 }
 
@@ -203,6 +212,7 @@ CommandResult SessionLifecycle::Apply(const EndSession& command) {
     return result;
   }
   tables_.sessions.Revoke(slot);
+  if (tables_.cluster.feature_level() >= 6) absences_.Set(slot, true);
   ended = {EndSessionResult::Kind::kRevoked, tables_.sessions[slot].effective_deadline()};
   return result;
 }
@@ -224,11 +234,23 @@ CommandResult SessionLifecycle::Apply(const AbandonSession& command) {
   if (slot == kNoRecord || !tables_.IsLive(slot)) return Refused(Refusal::kSessionEnded);
   const Session& session = tables_.sessions[slot];
   if (!HasNonce(session, command.nonce)) return Refused(Refusal::kWrongSecret);
+  if (command.is_lost) {
+    EndNow(slot, ReasonOfExpiry(session));
+    return {};
+  }
   const ClusterTime deadline = tables_.LeaseFromNow(std::min(command.grace_ms, session.grace_ms));
   if (session.grace_ms == 0 || session.grace_deadline <= deadline) return {};
   LOCKD_REACH(kSessionAbandoned);
   tables_.sessions.ArmGrace(slot, deadline);
   tables_.deadlines.Move(session.deadline_handle, session.effective_deadline());
+  return {};
+}
+
+CommandResult SessionLifecycle::Apply(const MarkAbsent& command) {
+  const SessionSlot slot = tables_.sessions.Find(command.session);
+  const Refusal outdated = CheckConnection(slot, command.epoch);
+  if (outdated != Refusal::kNone) return Refused(outdated);
+  absences_.Set(slot, true);
   return {};
 }
 
@@ -289,12 +311,12 @@ void SessionLifecycle::BeginEnd(SessionSlot slot, SessionEndReason reason, Clust
 void SessionLifecycle::ContinueEnd(SessionSlot slot, Budget* budget) {
   const Session& session = tables_.sessions[slot];
   const HoldEnd end = HoldEndOf(session.end_reason);
-  const bool is_unused = session.end_reason == SessionEndReason::kGivenBack;
+  const HoldUse use = HoldUseOf(session.end_reason);
   while (!budget->is_exhausted() && !session.acquires.empty()) {
     const AcquireRef ref = session.acquires.begin()->second;
     budget->Spend(tables_.BulkOfEnding(ref));
     budget->Spend(ref.is_waiting() ? 1 + waiters_.Remove(ref.waiter())
-                                   : releaser_.End(ref.hold(), end, is_unused));
+                                   : releaser_.End(ref.hold(), end, use));
   }
   granter_.HandOver();
   if (session.acquires.empty()) Settle(slot);

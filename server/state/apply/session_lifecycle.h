@@ -12,6 +12,7 @@
 
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
+#include "server/state/apply/absences.h"
 #include "server/state/apply/apply_context.h"
 #include "server/state/apply/budget.h"
 #include "server/state/apply/granter.h"
@@ -25,12 +26,13 @@ namespace lockd::state {
 class SessionLifecycle {
  public:
   SessionLifecycle(Tables& tables, ApplyContext& context, Waiters& waiters, Releaser& releaser,
-                   Granter& granter)
+                   Granter& granter, Absences& absences)
       : tables_(tables),
         context_(context),
         waiters_(waiters),
         releaser_(releaser),
-        granter_(granter) {}
+        granter_(granter),
+        absences_(absences) {}
 
   // The command must have passed ValidateCommand.
   CommandResult Apply(const OpenSession& command);
@@ -41,6 +43,7 @@ class SessionLifecycle {
   CommandResult Apply(const EndSession& command);
   CommandResult Apply(const Disconnect& command);
   CommandResult Apply(const AbandonSession& command);
+  CommandResult Apply(const MarkAbsent& command);
 
   // Handles a session's deadline: ends a live session, continues the clean-up of an ended one, or
   // forgets a settled one. If the budget runs out, the deadline stays due, and the next entry
@@ -63,7 +66,7 @@ class SessionLifecycle {
   CommandResult CloseByNonce(SessionSlot slot, const CloseSession& command);
   // Returns kNone if the session exists, is live, and `epoch` is its current connection.
   [[nodiscard]] Refusal CheckConnection(SessionSlot slot, ConnectionEpoch epoch) const;
-  // Ends a session for CloseSession or EndSession. The clean-up gets a separate budget, and later
+  // Ends a session for a command. The clean-up gets a separate budget, and later
   // entries do what exceeds it.
   void EndNow(SessionSlot slot, SessionEndReason reason);
   void BeginEnd(SessionSlot slot, SessionEndReason reason, ClusterTime deadline);
@@ -80,6 +83,7 @@ class SessionLifecycle {
   Waiters& waiters_;
   Releaser& releaser_;
   Granter& granter_;
+  Absences& absences_;
 };
 
 }  // namespace lockd::state

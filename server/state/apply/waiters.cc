@@ -1,11 +1,38 @@
 #include "server/state/apply/waiters.h"
 
+#include <algorithm>
+#include <string>
 #include <utility>
 
 #include "protocol/base/reach.h"
 #include "server/state/apply/acquire_results.h"
 
 namespace lockd::state {
+namespace {
+
+Claim ClaimOf(const LockTable& locks, LockSlot lock, const HoldSpec& spec) {
+  return {std::string(locks[lock].name.view()), spec.mode, spec.more->permits, spec.more->of};
+}
+
+// Turns the reservations in a copy of a waiter's record back into claims, and returns its first lock.
+LockSlot RewindToFirstName(const LockTable& locks, WaiterRecord* waiter) {
+  std::vector<Claim> claims = {ClaimOf(locks, waiter->lock, waiter->spec)};
+  for (HoldSlot part = waiter->reserved; part != kNoRecord; part = locks.hold(part).next_part) {
+    claims.push_back(ClaimOf(locks, locks.hold(part).lock, locks.hold(part).spec));
+  }
+  // The order of the reservations differs between replicas.
+  std::ranges::sort(claims, {}, &Claim::name);
+  HoldExtras more = *waiter->spec.more;
+  more.also.insert(more.also.begin(), claims.begin() + 1, claims.end());
+  more.permits = claims.front().permits;
+  more.of = claims.front().of;
+  waiter->spec.more.Set(std::move(more));
+  waiter->spec.mode = claims.front().mode;
+  waiter->reserved = kNoRecord;
+  return locks.Find(claims.front().name);
+}
+
+}  // namespace
 
 WaiterSlot Waiters::Enqueue(LockSlot lock, WaiterRecord waiter, size_t available) {
   if (available > 0) lock = holds_.Reserve(lock, available, &waiter);
@@ -36,6 +63,31 @@ WaiterSlot Waiters::Add(LockSlot lock, const WaiterRecord& waiter) {
         slot, tables_.deadlines.Arm({waiter.deadline, waiter.position, slot}));
   }
   return slot;
+}
+
+void Waiters::SetAbsent(WaiterSlot slot, bool is_absent) {
+  if (is_absent) LOCKD_REACH(kWaiterBecomesAbsent);
+  if (!is_absent) LOCKD_REACH(kAbsentWaiterReturns);
+  WaiterRecord waiter = tables_.locks.waiter(slot);
+  waiter.is_absent = is_absent;
+  if (waiter.reserved == kNoRecord) {
+    Dequeue(slot);
+    Add(waiter.lock, waiter);
+    context_.freed_locks().push_back(waiter.lock);
+    return;
+  }
+  const LockSlot first = RewindToFirstName(tables_.locks, &waiter);
+  waiter.queued_at = tables_.time;
+  Remove(slot);
+  const WaiterSlot moved = Add(first, waiter);
+  context_.changes().RecordWaiter(LockChangeKind::kQueued, moved);
+  if (tables_.IsLive(waiter.session_slot)) FinishIfDeadlocked(moved);
+}
+
+void Waiters::FinishIfDeadlocked(WaiterSlot slot) {
+  if (tables_.locks.waiter(slot).spec.more->is_inherited) return;
+  std::vector<CycleStep> cycle = FindDeadlock(slot);
+  if (!cycle.empty()) Finish(slot, NotGranted(AcquireOutcomeKind::kDeadlock), std::move(cycle));
 }
 
 void Waiters::Dequeue(WaiterSlot slot) {

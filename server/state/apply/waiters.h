@@ -33,6 +33,12 @@ class Waiters {
   WaiterSlot Enqueue(LockSlot lock, WaiterRecord waiter, size_t available);
   // Inserts a record that already has its position, and arms its deadline if it has one.
   WaiterSlot Add(LockSlot lock, const WaiterRecord& waiter);
+  // Changes whether a waiter is passed over, which invalidates `slot`. One that has reservations
+  // frees them and moves to its first name. The caller must then call Granter::HandOver.
+  void SetAbsent(WaiterSlot slot, bool is_absent);
+  // Ends a request that has just moved to another queue with kDeadlock, if waiting there forms a
+  // cycle and it does not have `is_inherited`.
+  void FinishIfDeadlocked(WaiterSlot slot);
 
   // Takes a waiter out of its queue, but keeps its reservations. The caller must then grant the
   // request, queue it at its next name, or free the reservations.

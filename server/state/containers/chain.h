@@ -1,4 +1,4 @@
-// Chain: an intrusive doubly linked list of slab records, in insertion order.
+// Chain: an intrusive doubly linked list of slab records.
 //
 //   first ──► record ──next──► record ──next──► record     the last record has no `next`
 //                │                                  ▲
@@ -35,6 +35,17 @@ void AppendToChain(Slab<T>& records, Slot<T>* first, Slot<T> id) {
   added.*kPrevious = oldest.*kPrevious;
   records[oldest.*kPrevious].*kNext = id;
   oldest.*kPrevious = id;
+}
+
+// Inserts `id` before `next`, or at the end if that is kNoRecord.
+template <typename T, Slot<T> T::*kPrevious = &T::previous, Slot<T> T::*kNext = &T::next>
+void InsertIntoChain(Slab<T>& records, Slot<T>* first, Slot<T> next, Slot<T> id) {
+  if (next == kNoRecord) return AppendToChain<T, kPrevious, kNext>(records, first, id);
+  const Slot<T> previous = records[next].*kPrevious;
+  records[id].*kPrevious = previous;
+  records[id].*kNext = next;
+  records[next].*kPrevious = id;
+  (next == *first ? *first : records[previous].*kNext) = id;
 }
 
 template <typename T, Slot<T> T::*kPrevious = &T::previous, Slot<T> T::*kNext = &T::next>

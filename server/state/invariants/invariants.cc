@@ -144,9 +144,16 @@ std::string QueueInOrder(const LockDatabase& db) {
 
 std::string FreeLockHasNoQueue(const LockDatabase& db) {
   return ForEachLock(db, [&](LockSlot, const LockRecord& lock) {
-    const bool is_deferred = db.feature_level() >= 3 && lock.first_waiter != kNoRecord &&
-                             db.granter().IsInBacklog(db.locks().waiter(lock.first_waiter));
-    if (lock.first_hold != kNoRecord || is_deferred) return std::string();
+    if (lock.first_hold != kNoRecord) return std::string();
+    WaiterSlot present = lock.first_waiter;
+    while (present != kNoRecord && db.locks().waiter(present).is_absent) {
+      present = db.locks().waiter(present).next;
+    }
+    const bool may_wait =
+        present == kNoRecord
+            ? lock.first_waiter != kNoRecord
+            : db.feature_level() >= 3 && db.granter().IsInBacklog(db.locks().waiter(present));
+    if (may_wait) return std::string();
     return absl::StrCat(NameOf(lock), " is free and has ", lock.waiter_count, " waiters");
   });
 }
@@ -545,6 +552,7 @@ constexpr std::array kInvariants = {
     Invariant{"WaiterKnowsAcquire", WaiterKnowsAcquire},
     Invariant{"OwnerSessionAlive", OwnerSessionAlive},
     Invariant{"WaiterSessionAlive", WaiterSessionAlive},
+    Invariant{"AbsenceFollowsSession", AbsenceFollowsSession},
     Invariant{"AcquireHasOneState", AcquireHasOneState},
     Invariant{"SettledIsBare", SettledIsBare},
     Invariant{"WantedKnown", WantedKnown},

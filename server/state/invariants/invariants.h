@@ -13,7 +13,8 @@
 //   WaiterInOneQueue       each waiter stands in exactly one queue
 //   QueueInOrder           first come, first served: positions ascend along a queue
 // Locks and sessions:
-//   FreeLockHasNoQueue     a lock without holds has no record, unless its hand-over is deferred
+//   FreeLockHasNoQueue     a lock without holds has no record, unless its hand-over is deferred or
+//                          its waiters are absent
 //   HoldsCompatible        all who hold a lock may do so at the same time, by their modes
 //   OwnerKnowsHold         a hold's session exists and lists it, and the other way round
 //   PartsJoined            the parts of a hold of several names, and what a waiter has reserved,
@@ -25,6 +26,8 @@
 //   OwnerSessionAlive      the session of a hold is alive, or its clean-up is due, or put off: the
 //                          lock-delay after a refounding
 //   WaiterSessionAlive     so is that of a waiter
+//   AbsenceFollowsSession  a waiter is absent if its session is, unless it is a conversion or the
+//                          sweep has not reached it; it then has no reservations
 //   AcquireHasOneState     an acquire that waits has no outcome yet
 //   SettledIsBare          a session that is settled has ended, has no acquires and remembers
 //                          something

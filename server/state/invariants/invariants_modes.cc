@@ -59,8 +59,10 @@ std::string ModesCounted(const LockDatabase& db) {
          waiter = db.locks().waiter(waiter).next) {
       const LockMode mode = db.locks().waiter(waiter).spec.mode;
       WaiterSlot& first = counts.first_waiter[static_cast<size_t>(mode)];
-      if (first == kNoRecord) first = waiter;
-      is_exclusive = is_exclusive && mode == LockMode::kExclusive;
+      const bool is_absent = db.locks().waiter(waiter).is_absent;
+      if (is_absent) ++counts.absent_waiters[static_cast<size_t>(mode)];
+      if (first == kNoRecord && !is_absent) first = waiter;
+      is_exclusive = is_exclusive && mode == LockMode::kExclusive && !is_absent;
     }
     if (lock.modes == kNoRecord) {
       const uint32_t exclusive_holds = counts.holds[static_cast<size_t>(LockMode::kExclusive)];
@@ -70,7 +72,8 @@ std::string ModesCounted(const LockDatabase& db) {
     }
     const ModeCounts& known = db.locks().mode_slab()[lock.modes];
     const bool is_exact = known.holds == counts.holds && known.permits == counts.permits &&
-                          known.first_waiter == counts.first_waiter;
+                          known.first_waiter == counts.first_waiter &&
+                          known.absent_waiters == counts.absent_waiters;
     return is_exact ? std::string() : NameOf(lock) + " is counted wrongly";
   });
 }
@@ -102,6 +105,18 @@ std::string ConversionJoined(const LockDatabase& db) {
     wrong = absl::StrCat(joined, " of locks, ", conversions, " conversions");
   }
   return wrong;
+}
+
+std::string AbsenceFollowsSession(const LockDatabase& db) {
+  return ForEachWaiter(db, [&](WaiterSlot, const WaiterRecord& waiter) {
+    const Session& session = db.sessions()[waiter.session_slot];
+    const bool may_lag = session.ended || (db.sessions().unswept().contains(session.id) &&
+                                           waiter.acquire >= session.sweep_from);
+    const bool follows = waiter.is_conversion() ? !waiter.is_absent
+                                                : may_lag || waiter.is_absent == session.is_absent;
+    if (follows && !(waiter.is_absent && waiter.reserved != kNoRecord)) return std::string();
+    return absl::StrCat("acquire ", waiter.acquire, " of session ", session.id);
+  });
 }
 
 std::string NobodyForgotten(const LockDatabase& db) {

@@ -33,11 +33,12 @@
 //               policies in chunks, the principal of a delayed hold, and free locks with waiters
 //   version 5   feature level 4 or higher: sessions may be unconfirmed
 //   version 6   feature level 5 or higher: the count of unanswered opens, and the end kGivenBack
+//   version 7   feature level 6 or higher: absent sessions and waiters, and the end kCutOff
 //
 // All integers are little-endian. A number, time or duration has 8 bytes (two's complement; "never"
 // is the largest value), and an enum or flag has 1. A string is a u16 length and the bytes, and a
 // list is a u16 count and the elements. Members are sorted by node id, replies and outcomes by
-// sequence, and waiters by position. The payloads follow; [2] to [6] mark the version that added a
+// sequence, and waiters by position. The payloads follow; [2] to [7] mark the version that added a
 // field. types.h defines the values of the enums.
 //
 //    1 cluster   time, wall time, last number drawn, cluster id, u32 feature level, the first nine
@@ -54,7 +55,7 @@
 //                acknowledged_through, flag ended, enum end reason (while live: kClosed, or
 //                kRevoked if revoked), kept until (0 while live), flag settled (the end is
 //                complete), [3] list of revoked acquires, [5] confirm_within_ms (0 if confirmed),
-//                [3] principal unless anonymous
+//                [7] flag absent, [7] sweep_from, [3] principal unless anonymous
 //    4 reply     sequence, enum ReplyKind, then for an acquire a result; for a release or set-value
 //                an enum; for a cancel an enum and a result; for a reconcile cancelled, released
 //    5 outcome   acquire id, result
@@ -62,7 +63,8 @@
 //                empty name stands for the newest one that was evicted for lack of room
 //    6 lock      name, session, acquire id, token, time and wall time of the grant, spec
 //   13 free lock [4] name of a lock without holds; at least one waiter follows
-//    7 waiter    session, acquire id, position, deadline, [3] time of joining this queue, spec
+//    7 waiter    session, acquire id, position, deadline, [3] time of joining this queue,
+//                [7] flag absent, spec
 //    8 end       counts of sessions, outcomes, locks and waiters; digest (high half, low half)
 //
 //   result       enum kind, enum limit, token, enum mode, fence floor, time of the grant, hold
@@ -94,7 +96,7 @@
 namespace lockd::state {
 
 inline constexpr absl::string_view kSnapshotMagic = "lockdsnp";
-inline constexpr uint16_t kSnapshotVersion = 6;  // and all before
+inline constexpr uint16_t kSnapshotVersion = 7;  // and all before
 inline constexpr size_t kSnapshotHeadBytes = 8 + 2;
 inline constexpr size_t kRecordHeadBytes = 1 + 2;
 // No record has more: the longest is a waiter that asks for many names, with a value.
@@ -180,6 +182,10 @@ void SessionFields(IO& io, T& s, List& revoked, uint16_t version) {
   if (version < 3) return;
   NumberList(io, revoked);
   if (version >= 5) io.Number(s.confirm_within_ms);
+  if (version >= 7) {
+    io.Flag(s.is_absent);
+    io.Number(s.sweep_from);
+  }
   PrincipalTail(io, s.principal);
 }
 
@@ -253,6 +259,7 @@ void WaiterFields(IO& io, T& w, uint16_t version) {
   io.Number(w.position);
   io.Number(w.deadline);
   if (version >= 3) io.Number(w.queued_at);
+  if (version >= 7) io.Flag(w.is_absent);
   HoldSpecFields(io, w.spec);
 }
 
@@ -270,7 +277,8 @@ void EndFields(IO& io, T& e) {
 [[nodiscard]] inline uint16_t SnapshotVersionOf(uint32_t feature_level,
                                                 const std::vector<Member>& members,
                                                 NodeId last_node_id) {
-  if (feature_level >= 5) return 6;
+  if (feature_level >= 6) return 7;
+  if (feature_level == 5) return 6;
   if (feature_level == 4) return 5;
   if (feature_level == 3) return 4;
   if (feature_level == 2) return 3;

@@ -292,16 +292,18 @@ absl::Status SnapshotLoader::OnSession(FieldReader& io) {
        IsTime(session.grace_deadline, now + ServerDurationMs(session.grace_ms))) &&
       IsTime(session.kept_until, now + kEndedSessionKeptMs) &&
       IsBetween(session.end_reason, SessionEndReason::kClosed,
-                version_ >= 6   ? SessionEndReason::kGivenBack
+                version_ >= 7   ? SessionEndReason::kCutOff
+                : version_ >= 6 ? SessionEndReason::kGivenBack
                 : version_ >= 3 ? SessionEndReason::kRevoked
                                 : SessionEndReason::kRefounded) &&
       revoked.size() <= kMarkedHoldsMax &&
       std::adjacent_find(revoked.begin(), revoked.end(), std::greater_equal<>()) == revoked.end();
   if (!is_in_range) return Damaged("a number is out of range");
-  const bool is_whole = session.ended ? session.grace_deadline == kNeverCluster
-                                      : !session.settled && session.kept_until.is_zero() &&
-                                            (session.end_reason == SessionEndReason::kClosed ||
-                                             session.end_reason == SessionEndReason::kRevoked);
+  const bool is_whole =
+      session.ended ? session.grace_deadline == kNeverCluster && session.sweep_from.is_zero()
+                    : !session.settled && session.kept_until.is_zero() &&
+                          (session.end_reason == SessionEndReason::kClosed ||
+                           session.end_reason == SessionEndReason::kRevoked);
   if (!is_whole) return Damaged(absl::StrCat("session ", session.id, " is half ended"));
   slot_ = tables_.sessions.Restore(std::move(session));
   for (const Sequence acquire : revoked) tables_.sessions.AddRevoked(slot_, acquire);
@@ -514,7 +516,7 @@ bool SnapshotLoader::MayConvert(const WaiterRecord& waiter) const {
   const HoldSlot hold = tables_.sessions.FindHold(waiter.session_slot, waiter.spec.more->converts);
   return hold != kNoRecord && locks.hold(hold).lock == lock_ && locks.hold(hold).is_convertible() &&
          locks.ConversionAt(lock_) == kNoRecord && waiter.spec.mode != LockMode::kPermits &&
-         waiter.names() == 1;
+         waiter.names() == 1 && !waiter.is_absent;
 }
 
 absl::Status SnapshotLoader::OnWaiter(FieldReader& io) {

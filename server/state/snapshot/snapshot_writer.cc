@@ -186,9 +186,14 @@ void SnapshotWriter::BeforeWaiterGoes(WaiterSlot waiter) {
   const WaiterRecord& record = locks_->waiter(waiter);
   if (waiter == next_waiter_) next_waiter_ = record.next;
   const Place place{RecordKind::kLock, record.lock.index(), RecordKind::kWaiter, record.position};
-  if (!IsOld(record.position) || place < at_) return;
+  if (!IsOld(record.position) || place < at_ || requeued_.contains(record.position)) return;
   Save(place, FieldsOf(record, version_));
   queue_names_.try_emplace(place.slot, (*locks_)[record.lock].name.view());
+}
+
+void SnapshotWriter::OnWaiterQueued(WaiterSlot waiter) {
+  const uint64_t position = locks_->waiter(waiter).position;
+  if (IsOld(position)) requeued_.insert(position);
 }
 
 bool SnapshotWriter::IsImageNext(uint64_t live_number) const {
@@ -351,25 +356,19 @@ void SnapshotWriter::StepLock() {
   }
   // Whoever holds it now: as long as somebody of then waits, the record is the one of then.
   next_waiter_ = slab.IsLive(lock) ? slab[lock].first_waiter : kNoRecord;
-  if (!has_begun && !WriteFreeLock()) {
-    next_waiter_ = kNoRecord;
-    ++at_.slot;
-    return;
-  }
+  is_lock_unwritten_ = !has_begun;
   at_.kind = RecordKind::kWaiter;
   at_.number = 0;
   StepWaiter();
 }
 
-bool SnapshotWriter::WriteFreeLock() {
+void SnapshotWriter::WriteFreeLock() {
   const auto saved = queue_names_.find(at_.slot);
-  if (saved == queue_names_.end() && OldWaiter() == nullptr) return false;
   const absl::string_view name = saved == queue_names_.end()
                                      ? (*locks_)[LockSlot(at_.slot)].name.view()
                                      : absl::string_view(saved->second);
   AppendRecord(
       RecordKind::kFreeLock, [name](FieldWriter& io) { io.Bytes(name); }, &ready_);
-  return true;
 }
 
 const WaiterRecord* SnapshotWriter::OldWaiter() const {
@@ -387,7 +386,15 @@ const WaiterRecord* SnapshotWriter::OldWaiter() const {
 
 void SnapshotWriter::StepWaiter() {
   const WaiterRecord* const waiter = OldWaiter();
-  if (IsImageNext(waiter == nullptr ? kNoNumber : waiter->position)) return WriteImage();
+  if (waiter != nullptr && requeued_.contains(waiter->position)) {
+    next_waiter_ = waiter->next;
+    return;
+  }
+  const bool is_image_next = IsImageNext(waiter == nullptr ? kNoNumber : waiter->position);
+  if ((is_image_next || waiter != nullptr) && std::exchange(is_lock_unwritten_, false)) {
+    WriteFreeLock();
+  }
+  if (is_image_next) return WriteImage();
   if (waiter == nullptr) {
     next_waiter_ = kNoRecord;
     queue_names_.erase(at_.slot);

@@ -18,7 +18,8 @@
 //
 // What is newer than the snapshot tells by its number: session ids, tokens and queue positions are
 // draws of one counter, ends of holds have numbers of their own, and replies and outcomes carry the
-// table's era. It is passed over, also in a slot that was used again.
+// table's era. It is passed over, also in a slot that was used again. So is a waiter that has left
+// a queue and joined one with its old position, which the writer has to remember.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_SNAPSHOT_SNAPSHOT_WRITER_H_
@@ -34,6 +35,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "server/state/snapshot/snapshot_content_format.h"
 #include "server/state/tables/cluster_metadata.h"
 #include "server/state/tables/hold_ends.h"
@@ -63,6 +65,7 @@ class SnapshotWriter {
   void BeforeHoldChanges(HoldSlot hold);
   void BeforeHoldEnds(HoldSlot hold);
   void BeforeWaiterGoes(WaiterSlot waiter);
+  void OnWaiterQueued(WaiterSlot waiter);  // after the change
 
   // -- how much work it is, for tests --
   // Of one piece. A look is at one record, or at 64 slots that nobody uses.
@@ -104,9 +107,8 @@ class SnapshotWriter {
   void StepOutcome();
   void StepHoldEnd();
   void StepLock();
-  // Writes the record of the lock at `at_`, which had no holds. Returns false if it had no waiters
-  // either.
-  [[nodiscard]] bool WriteFreeLock();
+  // Writes the record of the lock at `at_`, which had waiters but no holds.
+  void WriteFreeLock();
   void StepWaiter();
   void StepEnd();
   // The session at `at_`, if it is there and not newer.
@@ -142,8 +144,10 @@ class SnapshotWriter {
   absl::btree_map<Place, std::string> images_;  // records, none before `at_`
   // By slot, the names of the locks whose waiters have images. A waiter's record lacks the name.
   absl::btree_map<uint32_t, std::string> queue_names_;
-  std::string ready_;         // written, and not in a piece yet
-  bool is_complete_ = false;  // the end record is written
+  absl::btree_set<uint64_t> requeued_;  // old positions of new records
+  bool is_lock_unwritten_ = false;      // nothing of the lock at `at_` has been written
+  std::string ready_;                   // written, and not in a piece yet
+  bool is_complete_ = false;            // the end record is written
   size_t looks_ = 0;
   uint64_t images_saved_ = 0;
 };

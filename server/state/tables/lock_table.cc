@@ -36,7 +36,12 @@ Digest WaiterDigest(const LockRecord& lock, const WaiterRecord& waiter) {
       .Word(waiter.position)
       .Word(waiter.deadline);
   HoldSpecFields(hasher, waiter.spec);
+  if (waiter.is_absent) hasher.Word(uint64_t{1});
   return hasher.Finish();
+}
+
+uint64_t ModeQueueOf(LockSlot lock, LockMode mode) {
+  return lock.index() * uint64_t{kLockModeEnd} + static_cast<uint64_t>(mode);
 }
 
 }  // namespace
@@ -346,16 +351,19 @@ void LockTable::ConvertHold(HoldSlot hold, Sequence acquire, LockMode mode, Fenc
 
 WaiterSlot LockTable::Enqueue(LockSlot lock, const WaiterRecord& waiter) {
   LockRecord& record = locks_[lock];
-  const WaiterSlot last = LastOfChain(waiters_, record.first_waiter);
-  LOCKD_CHECK(last == kNoRecord || waiters_[last].position < waiter.position,
-              "a queue out of order");
   const LockMode mode = waiter.spec.mode;
   if (mode != LockMode::kExclusive) (void)ModesOf(lock);
   const WaiterSlot id = AddWaiter(lock, waiter);
-  WaiterSlot spare = kNoRecord;
-  AppendToChain<WaiterRecord, &WaiterRecord::previous_alike, &WaiterRecord::next_alike>(
-      waiters_, FirstAlike(record, mode, &spare), id);
-  AppendToChain(waiters_, &record.first_waiter, id);
+  if (waiter.is_absent) {
+    ++ModesOf(lock).absent_waiters[static_cast<size_t>(mode)];
+  } else {
+    WaiterSlot spare = kNoRecord;
+    mode_queues_.Insert(ModeQueueOf(lock, mode), record.waiter_count,
+                        FirstAlike(record, mode, &spare), id);
+  }
+  queues_.Insert(lock.index(), record.waiter_count, &record.first_waiter, id);
+  if (snapshot_ != nullptr) [[unlikely]]
+    snapshot_->OnWaiterQueued(id);
   return id;
 }
 
@@ -398,10 +406,14 @@ void LockTable::RemoveWaiter(WaiterSlot waiter) {
     modes_[record.modes].converting = kNoRecord;
     modes_[record.modes].conversion = kNoRecord;
   } else {
+    const LockMode mode = gone.spec.mode;
     WaiterSlot spare = kNoRecord;
-    RemoveFromChain<WaiterRecord, &WaiterRecord::previous_alike, &WaiterRecord::next_alike>(
-        waiters_, FirstAlike(record, gone.spec.mode, &spare), waiter);
-    RemoveFromChain(waiters_, &record.first_waiter, waiter);
+    if (gone.is_absent) {
+      --modes_[record.modes].absent_waiters[static_cast<size_t>(mode)];
+    } else {
+      mode_queues_.Remove(ModeQueueOf(gone.lock, mode), FirstAlike(record, mode, &spare), waiter);
+    }
+    queues_.Remove(gone.lock.index(), &record.first_waiter, waiter);
   }
   if (--record.waiter_count == 0) contended_.Remove(gone.lock);
   waiters_.Free(waiter);

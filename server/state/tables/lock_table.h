@@ -13,6 +13,9 @@
 // whoever waits first is next. In general it may be the first waiter of any mode, or the request
 // that converts a hold: one at most waits at a lock, and stands in no chain.
 //
+// An absent waiter stands in the queue, but not in the chain of its mode, so no decision about a
+// grant sees it. Its lock always has ModeCounts.
+//
 // A hold of several names has a record for each. The last name's stands for the whole, and leads to
 // the others, its parts.
 //
@@ -30,6 +33,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
 #include "server/state/containers/index_map.h"
+#include "server/state/containers/ordered_chains.h"
 #include "server/state/containers/slab.h"
 #include "server/state/containers/slot_set.h"
 #include "server/state/containers/young_slots.h"
@@ -105,7 +109,8 @@ struct HoldRecord {
 };
 
 // The chains of its holds and waiters (chain.h) begin here. It has no hold only between free and
-// grant. From feature level 3 on, that may last for several entries (granter.h).
+// grant. From feature level 3 on, that may last for several entries (granter.h), or while all
+// its waiters are absent.
 struct LockRecord {
   HoldSlot first_hold = kNoRecord;
   WaiterSlot first_waiter = kNoRecord;
@@ -123,7 +128,8 @@ struct ModeCounts {
   [[nodiscard]] uint32_t held_modes() const;
 
   std::array<uint32_t, kLockModeEnd> holds{};
-  std::array<WaiterSlot, kLockModeEnd> first_waiter;
+  std::array<WaiterSlot, kLockModeEnd> first_waiter;  // that is present
+  std::array<uint32_t, kLockModeEnd> absent_waiters{};
   uint64_t permits = 0;                // held
   HoldSlot first_granted = kNoRecord;  // the oldest hold that is not only reserved
   // The hold that waits for another mode, and the request for it. Both or none.
@@ -148,6 +154,7 @@ struct WaiterRecord {
   WaiterSlot next_alike = kNoRecord;
   DeadlineHandle deadline_handle = kNoRecord;
   HoldSlot reserved = kNoRecord;  // the first of the holds of names that it has taken
+  bool is_absent = false;         // It then has no reservations, and is no conversion.
 
   // It has the lock, and waits for another mode.
   [[nodiscard]] bool is_conversion() const { return spec.more && !spec.more->converts.is_zero(); }
@@ -161,7 +168,11 @@ class SnapshotWriter;
 class LockTable {
  public:
   // `digest` outlives the table.
-  LockTable(DigestSum* digest, const HashKey& hash_key) : digest_(digest), names_(this, hash_key) {}
+  LockTable(DigestSum* digest, const HashKey& hash_key)
+      : digest_(digest),
+        names_(this, hash_key),
+        queues_(&waiters_, hash_key.low),
+        mode_queues_(&waiters_, hash_key.low) {}
 
   [[nodiscard]] HashedName Hash(absl::string_view name) const { return names_.Hash(name); }
   [[nodiscard]] const NameIndex<LockTable, LockRecord>& names() const { return names_; }
@@ -223,7 +234,7 @@ class LockTable {
   // The hold goes by another acquire and has another mode, and perhaps a later token. It keeps its
   // place among the others.
   void ConvertHold(HoldSlot hold, Sequence acquire, LockMode mode, FencingToken token);
-  // `waiter` has all but lock, previous and next; its position is above all others'.
+  // `waiter` has all but lock, previous and next. Its position decides its place.
   WaiterSlot Enqueue(LockSlot lock, const WaiterRecord& waiter);
   // `waiter` converts this hold, the only one of its lock that waits for that.
   WaiterSlot AddConversion(HoldSlot hold, const WaiterRecord& waiter);
@@ -318,6 +329,9 @@ class LockTable {
   Slab<WaiterRecord> waiters_;
   Slab<ModeCounts> modes_;
   NameIndex<LockTable, LockRecord> names_;
+  OrderedChains<WaiterRecord, &WaiterRecord::previous, &WaiterRecord::next> queues_;
+  OrderedChains<WaiterRecord, &WaiterRecord::previous_alike, &WaiterRecord::next_alike>
+      mode_queues_;
   SlotSet<LockRecord> contended_;
   // What Find found last. A release finds its lock and erases it, with one hash.
   mutable struct {

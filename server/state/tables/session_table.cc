@@ -49,6 +49,7 @@ Digest LeaseDigest(const Session& s) {
                 : 0)
       .Word(s.kept_until);
   if (s.confirm_within_ms != 0) hasher.Word(s.confirm_within_ms);
+  if (s.is_absent || !s.sweep_from.is_zero()) hasher.Word(uint64_t{s.is_absent}).Word(s.sweep_from);
   return hasher.Finish();
 }
 
@@ -136,6 +137,7 @@ SessionSlot SessionTable::Insert(Session session) {
   ++s.account->usage.records;
   if (!s.ended) ++s.account->usage.sessions;
   if (s.settled) ListSettled(slot, true);
+  if (!s.sweep_from.is_zero()) unswept_.insert(s.id);
   if (s.ended) {
     ++kept_count_;
   } else if (const SessionSlot* other = by_nonce_.Find(s.nonce);
@@ -180,6 +182,18 @@ void SessionTable::ArmGrace(SessionSlot slot, ClusterTime grace_deadline) {
   ChangeLease(slot, [grace_deadline](Session& s) { s.grace_deadline = grace_deadline; });
 }
 
+void SessionTable::SetAbsence(SessionSlot slot, bool is_absent, Sequence sweep_from) {
+  ChangeLease(slot, [&](Session& s) {
+    s.is_absent = is_absent;
+    s.sweep_from = sweep_from;
+  });
+  if (sweep_from.is_zero()) {
+    unswept_.erase(sessions_[slot].id);
+  } else {
+    unswept_.insert(sessions_[slot].id);
+  }
+}
+
 void SessionTable::ChangeNonce(SessionSlot slot, absl::string_view nonce) {
   BeforeSessionChanges(slot);
   Session& s = sessions_[slot];
@@ -201,6 +215,7 @@ void SessionTable::Revoke(SessionSlot slot) {
 
 void SessionTable::End(SessionSlot slot, SessionEndReason reason, ClusterTime deadline,
                        ClusterTime kept_until) {
+  if (!sessions_[slot].sweep_from.is_zero()) SetAbsence(slot, sessions_[slot].is_absent, {});
   LOCKD_CHECK(!sessions_[slot].ended, "session ", sessions_[slot].id, " ends twice");
   ChangeLease(slot, [&](Session& s) {
     s.ended = true;

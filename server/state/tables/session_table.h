@@ -78,6 +78,9 @@ struct Session {
   ClusterTime deadline;                        // by TTL
   ClusterTime grace_deadline = kNeverCluster;  // armed by Disconnect and AbandonSession
   Sequence acknowledged_through;               // X: every reply is known to the client up to here
+  // Unless it is zero, the waits from this acquire id on may not follow `is_absent` yet.
+  Sequence sweep_from;
+  bool is_absent = false;  // see apply/absences.h
 
   bool ended = false;
   SessionEndReason end_reason = SessionEndReason::kClosed;  // while it lives: this, or kRevoked
@@ -148,6 +151,7 @@ class SessionTable {
   // Later renewals give the session its full TTL.
   void Confirm(SessionSlot slot);
   void ArmGrace(SessionSlot slot, ClusterTime grace_deadline);
+  void SetAbsence(SessionSlot slot, bool is_absent, Sequence sweep_from);
   // No other live session has this nonce.
   void ChangeNonce(SessionSlot slot, absl::string_view nonce);
   // It lives on until its deadline, and is not renewed any more.
@@ -210,6 +214,8 @@ class SessionTable {
   [[nodiscard]] uint64_t kept_count() const { return kept_count_; }  // ended, not forgotten
   [[nodiscard]] uint64_t outcome_count() const { return outcome_count_; }
   [[nodiscard]] const Accounts& accounts() const { return accounts_; }
+  // Returns the sessions that have a `sweep_from`. None of them has ended.
+  [[nodiscard]] const absl::btree_set<SessionId>& unswept() const { return unswept_; }
 
   // From here on the writer is told what changes, before it does; until it is nullptr again.
   void set_snapshot(SnapshotWriter* snapshot) {
@@ -265,6 +271,7 @@ class SessionTable {
   Accounts accounts_;
   // The accounts that have settled sessions: how many, and a view of the key in `accounts_`.
   absl::btree_set<std::pair<size_t, absl::string_view>> by_settled_count_;
+  absl::btree_set<SessionId> unswept_;
   uint64_t kept_count_ = 0;
   uint64_t outcome_count_ = 0;
   SnapshotWriter* snapshot_ = nullptr;

@@ -11,7 +11,7 @@ lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
     health/disk_space_test.cc
     outbox_test.cc
     peers/formation_test.cc
-    clients/requests/group_commit_test.cc
+    clients/requests/disconnects_test.cc clients/requests/group_commit_test.cc
     health/health_monitor_test.cc
     clients/history/hold_monitor_test.cc
     clients/history/last_ends_test.cc

@@ -1,6 +1,6 @@
 lockd_test(state_test LABEL unit
   SEARCHES "*.AChangeAtAnyMomentDoesNotShow:Snapshot*EveryChangedByte*:LockFairness.WhoTakesNamesInOrderAlwaysGetsATurn"
-  SOURCES abandon_test.cc cleanup_test.cc cluster_record_test.cc command_test.cc confirmation_test.cc conversions_test.cc digest_test.cc exactly_once_test.cc
+  SOURCES abandon_test.cc absences_test.cc cleanup_test.cc cluster_record_test.cc command_test.cc confirmation_test.cc conversions_test.cc digest_test.cc exactly_once_test.cc
     tables/hold_ends_test.cc invariants_test.cc limits_test.cc lock_changes_test.cc lock_kinds_test.cc lock_modes_test.cc tables/lock_table_test.cc lock_test.cc
     hand_over_budget_test.cc token_floor_test.cc marks_test.cc members_test.cc one_commit_test.cc parts_test.cc random_stream_test.cc deadlocks_test.cc ordered_schedules_test.cc
     policy_test.cc refounding_test.cc containers/sequence_map_test.cc session_test.cc settings_test.cc

@@ -23,11 +23,11 @@ namespace {
 
 class RandomConverters {
  public:
-  explicit RandomConverters(uint64_t seed) : random_(seed) {
+  RandomConverters(uint64_t seed, bool has_absences) : random_(seed), has_absences_(has_absences) {
     Settings settings;
     settings.session_ttl_ms_min = 1;
     settings.cleanup_holds_max = random_.Between(1, 4);
-    Apply({SetSettings{settings}, SetFeatureLevel{2}});
+    Apply({SetSettings{settings}, SetFeatureLevel{has_absences ? 6U : 2U}});
   }
 
   void Step() {
@@ -76,6 +76,11 @@ class RandomConverters {
     const Session& session = *live[random_.Below(live.size())];
     const std::vector<Found> holds = AcquiresOf(session, false);
     const std::vector<Found> waits = AcquiresOf(session, true);
+    if (has_absences_ && random_.Chance(1, 3)) {
+      if (random_.Chance(1, 3)) return TakeSeveral(session, holds);
+      if (!session.is_absent) return MarkAbsent{session.id, session.epoch};
+      return AttachSession{session.id, std::string(session.nonce.data(), kNonceBytes)};
+    }
     const uint64_t what = random_.Below(24);
     if (what == 0) return SomeEnd(session);
     if (what < 3 && !waits.empty()) return Cancel{Head(session), SomeOf(waits).first};
@@ -115,6 +120,17 @@ class RandomConverters {
     more.wants_notice = random_.Chance(1, 2);
     more.at_least_ms = SomeTime({0, 0, 0, 3});
     more.lock_delay_ms = SomeTime({0, 0, 0, 3});
+    acquire.spec.more.Set(std::move(more));
+    return acquire;
+  }
+  Command TakeSeveral(const Session& session, const std::vector<Found>& holds) {
+    Acquire acquire = std::get<Acquire>(Take(session));
+    const auto [first, second] = std::minmax(CommandStream::Names()[0], CommandStream::Names()[1]);
+    acquire.name = first;
+    HoldExtras more = *acquire.spec.more;
+    more.also = {{second, SomeMode()}};
+    if (random_.Chance(1, 3)) more.also = {{first + "+", LockMode::kPermits, 1, 2}, more.also[0]};
+    if (!holds.empty()) more.waited_for_by = {{session.id, SomeOf(holds).first}};
     acquire.spec.more.Set(std::move(more));
     return acquire;
   }
@@ -159,6 +175,7 @@ class RandomConverters {
   }
 
   Random random_;
+  const bool has_absences_;
   OracleCheck check_;
   int64_t time_ms_ = 0;
   uint64_t nonces_ = 0;
@@ -167,11 +184,12 @@ class RandomConverters {
   std::map<std::string, uint64_t> seen_;
 };
 
-void ExpectSameConversions(uint64_t first_seed, uint64_t seeds, int entries) {
+void ExpectSameConversions(uint64_t first_seed, uint64_t seeds, int entries,
+                           bool has_absences = false) {
   std::map<std::string, uint64_t> seen;
   for (uint64_t seed = first_seed; seed < first_seed + seeds; ++seed) {
     SCOPED_TRACE(seed);
-    RandomConverters converters(seed);
+    RandomConverters converters(seed, has_absences);
     for (int i = 0; i < entries && !::testing::Test::HasFatalFailure(); ++i) converters.Step();
     if (::testing::Test::HasFatalFailure()) return;
     for (const auto& [outcome, count] : converters.seen()) seen[outcome] += count;
@@ -185,6 +203,10 @@ void ExpectSameConversions(uint64_t first_seed, uint64_t seeds, int entries) {
 
 TEST(ConversionsRandom, AreAsTheRulesSay) {
   ExpectSameConversions(1, 100, 200);
+}
+
+TEST(OracleSlow, AbsentWaitersAreAsTheRulesSay) {
+  ExpectSameConversions(2'000'000, SearchDepth(1'000), 300, /*has_absences=*/true);
 }
 
 TEST(OracleSlow, ConversionsAreAsTheRulesSay) {

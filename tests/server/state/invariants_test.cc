@@ -166,6 +166,7 @@ const std::vector<Case>& Cases() {
          c.session(s.ben()).ended = true;
          c.by_nonce().Erase(c.session(s.ben()).nonce);
        }},
+      {"AbsenceFollowsSession", [](C& c, S& s) { c.session(s.ben()).is_absent = true; }},
       {"AcquireHasOneState",
        [](C& c, S& s) {
          c.session(s.ben()).outcomes.emplace(c.waiter("alpha", 0).acquire,

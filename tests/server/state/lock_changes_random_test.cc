@@ -33,6 +33,7 @@ struct Known {
   std::string owner_id;
   std::string value;
   bool converts = false;
+  uint64_t position = 0;
 };
 struct KnownLock {
   std::vector<Known> holds;  // the oldest first
@@ -78,6 +79,15 @@ class Follower {
     });
   }
 
+  // A request that goes back to an earlier name has become absent, and keeps its position.
+  void Enqueue(const std::string& name, Known known) {
+    auto& [last_name, position] = last_queues_[{known.session, known.acquire}];
+    if (std::exchange(last_name, name) < name) position = ++positions_;
+    known.position = known.converts ? 0 : position;
+    List& queue = locks_[name].queue;
+    queue.insert(std::ranges::lower_bound(queue, known.position, {}, &Known::position), known);
+  }
+
   void Follow(const LockChange& change) {
     KnownLock& lock = locks_[std::string(change.name)];
     const Known known{change.session,
@@ -90,7 +100,7 @@ class Follower {
                       !change.converts.is_zero()};
     switch (change.kind) {
       case LockChangeKind::kQueued:
-        lock.queue.insert(known.converts ? lock.queue.begin() : lock.queue.end(), known);
+        Enqueue(std::string(change.name), known);
         break;
       case LockChangeKind::kLeft:
         lock.queue.erase(Find(lock.queue, change, change.acquire));
@@ -118,6 +128,8 @@ class Follower {
   }
 
   std::map<std::string, KnownLock> locks_;
+  std::map<AcquireName, std::pair<std::string, uint64_t>> last_queues_;
+  uint64_t positions_ = 0;
 };
 
 KnownLock Read(const LockDatabase& database, const std::string& name) {

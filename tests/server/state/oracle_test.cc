@@ -99,6 +99,9 @@ void NoteState(const LockDatabase& database, Tally* seen) {
     std::vector<HoldView> holds = lock.others;
     if (lock.held) holds.push_back(lock);
     if (!lock.held && lock.waiters > 0) ++(*seen)["free lock with waiters"];
+    for (const WaiterView& waiter : database.GetQueue(name, 10)) {
+      if (waiter.is_absent) ++(*seen)[lock.held ? "absent" : "absent at a free lock"];
+    }
     for (const HoldView& hold : holds) {
       ++(*seen)["hold state " + std::to_string(static_cast<int>(hold.state))];
       if (!hold.value.empty()) ++(*seen)["hold with a value"];
@@ -262,6 +265,9 @@ TEST(Oracle, StreamsReachEveryKindOfResultAndEvent) {
                              "open and acquire 3",
                              "open and acquire 6",
                              "ended 6",
+                             "ended 7",
+                             "absent",
+                             "absent at a free lock",
                              "set value 1",
                              "set value 2",
                              "at once conversion 1",

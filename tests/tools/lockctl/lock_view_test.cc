@@ -99,6 +99,15 @@ TEST(Blockers, AConversionWaitsForOthersOnly) {
               ElementsAre("token 8", "token 7"));
 }
 
+TEST(Blockers, AnAbsentWaiterIsShownAndBlocksNobody) {
+  WaiterRecord absent = WaiterOf(LockMode::kExclusive);
+  absent.is_absent = true;
+  const ExplainedLock explained{LockWith({}, {absent, WaiterOf(LockMode::kExclusive)})};
+  EXPECT_THAT(Blockers(explained.lock), ElementsAre("", ""));
+  EXPECT_EQ(ToJson(explained)["queue"][0]["is_absent"], true);
+  EXPECT_THAT(ToText(explained), HasSubstr("absent: passed over"));
+}
+
 TEST(Blockers, NothingIsWhenTheRequestIsAboutToBeGranted) {
   EXPECT_THAT(Blockers(LockWith({}, {WaiterOf(LockMode::kExclusive)})), ElementsAre(""));
   EXPECT_THAT(Blockers(LockWith({HoldOf(7, LockMode::kShared)}, {WaiterOf(LockMode::kShared)})),
@@ -203,7 +212,7 @@ TEST(LockView, AnExplanationHasThoseThatWaitInOrder) {
             R"("session_id":"900","owner_id":"waiter","blocked_by":{"position":null,"token":"7",)"
             R"("mode":"shared","session_id":"107","owner_id":"holder-7",)"
             R"("owner_id_text":"holder-7"},)"
-            R"("is_convert":false,"owner_id_text":"waiter"})");
+            R"("is_convert":false,"is_absent":false,"owner_id_text":"waiter"})");
   EXPECT_EQ(json["queue"][1]["blocked_by"]["position"], 1);
   EXPECT_THAT(ToText(explained),
               AllOf(HasSubstr("1         exclusive  61s      waiter  holder-7, token 7\n"),

@@ -103,7 +103,8 @@ Table QueueTable(const LockRecord& lock, bool is_brief, const cli::Screen& scree
                absl::StrCat(waiter.is_convert ? "convert to " : "",
                             ShownMode(waiter.mode, waiter.permits, waiter.of)),
                ShownWait(waiter.waiting_ms), ShownOwner(waiter.owner_id, waiter.session_id, screen),
-               ShownBlocker(BlockerOf(lock, i), is_brief, screen)});
+               waiter.is_absent ? "absent: passed over"
+                                : ShownBlocker(BlockerOf(lock, i), is_brief, screen)});
   }
   return table;
 }

@@ -17,9 +17,7 @@
 namespace lockd::node {
 namespace {
 
-// What a command adds to its request in the log: envelope, epoch, fixed-width numbers.
-constexpr size_t kCommandOverheadBytes = 96;
-// The same for each further name of an acquire: mode, permits.
+// What each further name of an acquire adds to its request in the log: mode, permits.
 constexpr size_t kClaimOverheadBytes = 16;
 // What each outcome in the reply to an attach counts as in an entry, and all of them at most.
 constexpr size_t kOutcomeBytes = 32;
@@ -27,9 +25,8 @@ constexpr size_t kAttachBytesMax = kApplyBytesPerTurn / 4;
 // These approximate LockTable::BulkOf for an acquire that is not applied yet.
 constexpr size_t kLargeAcquireBytes = 512;
 constexpr size_t kBytesPerUnit = 256;
-// Estimates for the TurnBudget.
+// An estimate for the TurnBudget.
 constexpr uint64_t kWeighingInstructions = 150;  // for each unit of clean-up
-constexpr uint64_t kDisconnectInstructions = 1'500;
 
 // Returns how long the session lives without a renewal, as of the last applied entry. A session
 // that renews again within a pause is not idle: its caller awaits the reply. It counts as having
@@ -138,6 +135,7 @@ void CommandRequests::On(RequestRef request, const pb::KeepAliveRequest& wire, s
     answers_.Refuse(request, state::Refusal::kSessionEnded);
     return;
   }
+  if (wire.is_polling()) links_.OnPolling(request.session);
   state::Command& command = commands_.For<state::KeepAlives>();
   std::get<state::KeepAlives>(command).sessions.clear();
   state::KeepAlives::One& keep_alive =
@@ -165,14 +163,16 @@ void CommandRequests::On(const RequestRef& request, const pb::CloseSessionReques
   const std::optional<ConnectionEpoch> epoch =
       wire.nonce().empty() ? BoundEpoch(request, session) : ConnectionEpoch{0};
   if (!epoch) return;
-  Submit(request, CommandOf(wire, *epoch), bytes, Admission::kWindDown, CleanUpBytesOf(session));
+  state::CloseSession command = CommandOf(wire, *epoch);
+  if (context_.database->feature_level() < 6) command.is_cut_off = false;
+  Submit(request, std::move(command), bytes, Admission::kWindDown, CleanUpBytesOf(session));
 }
 
 void CommandRequests::On(const RequestRef& request, const pb::AbandonSessionRequest& wire,
                          size_t bytes) {
-  Submit(request,
-         state::AbandonSession{SessionId{wire.session_id()}, wire.nonce(), wire.grace_ms()}, bytes,
-         Admission::kWindDown);
+  const SessionId session{wire.session_id()};
+  Submit(request, state::AbandonSession{session, wire.nonce(), wire.grace_ms(), wire.is_lost()},
+         bytes, Admission::kWindDown, wire.is_lost() ? CleanUpBytesOf(session) : 0);
 }
 
 size_t CommandRequests::CleanUpBytesOf(SessionId session) const {
@@ -406,16 +406,6 @@ void CommandRequests::SubmitAcknowledgements(ConnectionId connection,
   if (state::ValidateCommand(command, database.settings(), database.feature_level()).ok() &&
       group_commit_.Admits(Admission::kNewWork, bytes, context_.raft->uncommitted_bytes())) {
     group_commit_.Add(command, bytes, Nobody{});
-  }
-}
-
-void CommandRequests::ReportDisconnects() {
-  while (links_.has_orphans() && context_.budget.Allows(Work::kDisconnects)) {
-    context_.budget.Spend(kDisconnectInstructions);
-    const SessionBinding orphan = links_.TakeOrphan();
-    if (!context_.is_serving || context_.database->SessionGraceMs(orphan.session) == 0) continue;
-    group_commit_.Add(state::Disconnect{.session = orphan.session, .epoch = orphan.epoch},
-                      kCommandOverheadBytes, Nobody{});
   }
 }
 

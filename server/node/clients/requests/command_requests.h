@@ -65,9 +65,6 @@ class CommandRequests {
   // client does not send them again, and unacknowledged outcomes count against its limits.
   void SubmitAcknowledgements(ConnectionId connection, const pb::Mutation& mutation);
 
-  // Connections have ended: sessions with a disconnect grace have it logged.
-  void ReportDisconnects();
-
  private:
   // Return what ending a session, or one of its acquires, counts as in an entry.
   [[nodiscard]] size_t CleanUpBytesOf(SessionId session) const;

@@ -22,6 +22,9 @@
 
 namespace lockd::node {
 
+// What a command adds to its request in the log: envelope, epoch, fixed-width numbers.
+inline constexpr size_t kCommandOverheadBytes = 96;
+
 // How much a command may ask of a node under load.
 enum class Admission : uint8_t {
   kNewWork,   // acquires, sessions, values: shed first

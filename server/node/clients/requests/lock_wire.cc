@@ -211,7 +211,8 @@ state::CloseSession CommandOf(const pb::CloseSessionRequest& request, Connection
   return {.session = SessionId{request.session_id()},
           .epoch = epoch,
           .nonce = request.nonce(),
-          .is_unused = request.is_unused()};
+          .is_unused = request.is_unused(),
+          .is_cut_off = request.is_cut_off()};
 }
 
 void ReadCommand(const pb::AcquireRequest& request, ConnectionEpoch epoch,
@@ -385,6 +386,7 @@ pb::SessionEndReason WireOf(state::SessionEndReason reason, bool knows_marks) {
   switch (reason) {
     case state::SessionEndReason::kClosed:
     case state::SessionEndReason::kGivenBack:
+    case state::SessionEndReason::kCutOff:
       return pb::SESSION_END_REASON_CLOSED;
     case state::SessionEndReason::kExpired:
       return pb::SESSION_END_REASON_EXPIRED;
@@ -448,6 +450,7 @@ void FillWaiter(const state::WaiterView& view, pb::WaiterRecord* record) {
   record->set_of(view.of);
   record->set_waiting_ms(view.waiting_ms);
   record->set_is_convert(view.is_convert);
+  record->set_is_absent(view.is_absent);
 }
 
 void FillSession(const state::SessionView& view, pb::SessionRecord* record) {
