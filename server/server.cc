@@ -409,7 +409,8 @@ absl::Status Server::ListenForApi(const DescriptorBudget& descriptors) {
     const node::Node& node = runner_->node();
     return api::ClusterInfo{.id = node.database().cluster_id(),
                             .is_in_event_ids = node.database().feature_level() >= 4,
-                            .open_index = node.database().open_index()};
+                            .open_index = node.database().open_index(),
+                            .has_absent_waiters = node.database().feature_level() >= 6};
   };
   api_port_ = std::make_unique<api::ApiPort>(io_, std::move(options));
   return api_port_->Listen(*config_.api_listen);

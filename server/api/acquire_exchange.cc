@@ -314,7 +314,7 @@ void AcquireExchange::KeepAliveIn(int64_t delay_ms) {
     return CancelAt(std::max(wait_until_, now()));
   pb::KeepAliveRequest request;
   request.set_session_id(lease_.session_id);
-  request.set_is_polling(poll_until_ != kNeverLocal);
+  request.set_is_polling(poll_until_ != kNeverLocal && link().cluster.has_absent_waiters);
   const int64_t due_ns = AddMs(now(), delay_ms).value();
   const bool is_short = delay_ms * kNanosPerMilli < 2 * kKeepAliveGridNs;
   const LocalTime due(is_short ? due_ns : due_ns - due_ns % kKeepAliveGridNs);

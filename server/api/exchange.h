@@ -43,6 +43,8 @@ struct ClusterInfo {
   bool is_in_event_ids = false;
   // As in ServerHello. If it is not zero, the cluster also supports a close by nonce.
   uint64_t open_index = 0;
+  // From feature level 6 on. An older leader would refuse a keep-alive with `is_polling`.
+  bool has_absent_waiters = false;
 };
 
 // What the successive exchanges on one link share.

@@ -172,6 +172,7 @@ void ClientLinks::SendHello(ConnectionId id, uint32_t request_id, uint32_t versi
   answer.set_requests_in_flight_max(context_.options.requests_in_flight_max);
   FillLeaderHint(answer.mutable_leader());
   answer.set_open_index(context_.database->open_index());
+  answer.set_feature_level(context_.database->feature_level());
   context_.outbox.SendToClient(
       id, {.opcode = Opcode::kHello, .flags = kFlagReply, .group = {}, .request_id = request_id},
       answer);

@@ -163,9 +163,7 @@ void CommandRequests::On(const RequestRef& request, const pb::CloseSessionReques
   const std::optional<ConnectionEpoch> epoch =
       wire.nonce().empty() ? BoundEpoch(request, session) : ConnectionEpoch{0};
   if (!epoch) return;
-  state::CloseSession command = CommandOf(wire, *epoch);
-  if (context_.database->feature_level() < 6) command.is_cut_off = false;
-  Submit(request, std::move(command), bytes, Admission::kWindDown, CleanUpBytesOf(session));
+  Submit(request, CommandOf(wire, *epoch), bytes, Admission::kWindDown, CleanUpBytesOf(session));
 }
 
 void CommandRequests::On(const RequestRef& request, const pb::AbandonSessionRequest& wire,
