@@ -128,6 +128,7 @@ class WorstInput : public ::testing::Test, public WorstInputs {
   void MeasureWatches();
   void MeasureAcquires();
   void MeasureEnds();
+  void MeasureAbsences();
   void MeasureHandOvers();
   void MeasureKeepAlives();
   void MeasureAttach();
@@ -351,6 +352,51 @@ void WorstInput::MeasureHandOvers() {
   });
 }
 
+void WorstInput::MeasureAbsences() {
+  const auto request = [](size_t) { return AcquireOf({"deserted"}); };
+  LoadSession holder = Open();
+  std::vector<LoadSession> large(9);
+  Client& many = Connect("admin");
+  Uninstrumented([&] {
+    AcquireAll(holder, 1, request);
+    for (LoadSession& session : large) AcquireAll(session = Open(), 10'000, request);
+    for (size_t i = 1; i <= 10'000; ++i) {
+      pb::OpenSessionRequest open = NewSessionRequest();
+      *open.mutable_acquire() = request(i);
+      Send(many, Opcode::kOpenSession, open);
+      if (i % 2'000 == 0) Settle();
+    }
+    for (const LoadSession& session : large) Close(*session.client);
+    AdvanceMs(1'500);
+  });
+  const auto applied_index = [&] {
+    Send(*holder.client, Opcode::kGetSettings, pb::GetSettingsRequest());
+    Settle();
+    return holder.client->Last<pb::GetSettingsReply>().stamp().applied_index();
+  };
+  Close(many);
+  AdvanceMs(1'000);
+  const uint64_t before = applied_index();
+  Measure("disconnect, 10,000 waiters", [&] { AdvanceMs(200); });
+  EXPECT_LE(applied_index() - before, 14U);
+
+  LoadSession present = Open();
+  AcquireAll(present, 1'000, request);
+  ForAcquires<pb::ReleaseRequest>("release, 100,000 absent waiters", holder, 1, Opcode::kRelease);
+  ForAcquires<pb::ReleaseRequest>("releases, 100,000 absent waiters", present, 999,
+                                  Opcode::kRelease);
+  EXPECT_EQ(present.client->pushes, 999U);
+
+  LoadSession& returning = large.back();
+  returning.client = &Connect("admin");
+  pb::AttachSessionRequest attach;
+  attach.set_session_id(returning.id);
+  attach.set_nonce(returning.nonce);
+  Commands("attach-session, 10,000 absent waits", returning, 1,
+           [&](size_t) { Send(*returning.client, Opcode::kAttachSession, attach); });
+  Uninstrumented([&] { EXPECT_FALSE(database().GetQueue("deserted", 90'000).back().is_absent); });
+}
+
 void WorstInput::MeasureKeepAlives() {
   pb::KeepAliveRequest keep_alive;
   for (uint64_t i = 0; i < 20'000; ++i) {
@@ -485,6 +531,7 @@ TEST_F(WorstInput, OfEveryRequest) {
   MeasureAcquires();
   MeasureEnds();
   MeasureHandOvers();
+  MeasureAbsences();
   MeasureKeepAlives();
   MeasureAttach();
   MeasureMalformed();

@@ -100,7 +100,8 @@ TEST(Batch, OfEveryKindComesBackFieldByField) {
   constexpr size_t kOfLevelTwo = 5;    // SetValue, TakeOverSession, Unlock, EndSession, SetPolicy
   constexpr size_t kOfLevelThree = 3;  // StagePolicy, CommitPolicy, RaiseTokenFloor
   constexpr size_t kOfLevelFive = 2;   // AbandonSession, OpenAndAcquire
-  ASSERT_EQ(commands.size() + kOfLevelTwo + kOfLevelThree + kOfLevelFive,
+  constexpr size_t kOfLevelSix = 1;    // MarkAbsent
+  ASSERT_EQ(commands.size() + kOfLevelTwo + kOfLevelThree + kOfLevelFive + kOfLevelSix,
             std::variant_size_v<Command>);
   const std::string bytes = Encode(commands);
   const auto batch = DecodeBatch(bytes);

@@ -28,6 +28,7 @@ std::vector<std::string> HeldNames(const LockDatabase& database) {
     cursor = database.ListLocks("", cursor, 1'000, &page);
     for (const LockView& listed : page) {
       const LockView view = database.GetLock(listed.name);
+      if (!view.held) continue;
       const auto is_held = [](const HoldView& hold) { return hold.state != HoldState::kReserved; };
       if (is_held(view) || std::any_of(view.others.begin(), view.others.end(), is_held)) {
         names.push_back(view.name);
