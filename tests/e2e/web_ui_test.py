@@ -1,12 +1,13 @@
 """Uses the web UI of real nodes in Chromium. If SCREENSHOTS names a folder, saves pictures there."""
 import concurrent.futures
 import os
+import subprocess
 import unittest
 import urllib.parse
 
 import lockd
 from browser import Browser, Proxy
-from nodes import TIMEOUT, Cluster, SecureCluster, eventually
+from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
 
 MARKUP = '<script>document.title="x"</script><img src=x onerror=alert(1)>'
 # Each name, and how the page shows it.
@@ -55,6 +56,21 @@ class PageTest(unittest.TestCase):
         if folder := os.environ.get("SCREENSHOTS"):
             os.makedirs(folder, exist_ok=True)
             browser.screenshot(f"{folder}/{name}.png")
+
+
+class AbsentWaiterTest(PageTest):
+    def test_a_killed_waiter_is_shown_as_absent(self):
+        cluster = Cluster(self, 1)
+        with client_of(self, cluster, "holder").lock("a"):
+            words = ["lock", "a", "--ttl=10m", "--grace=0", "--endpoints", cluster.endpoints[0], "--", "true"]
+            with subprocess.Popen([BIN / "lockctl", *words]) as waiter:
+                eventually(lambda: cluster.waiters("a") == 1)
+                waiter.kill()
+            browser.open(f"http://{cluster.sites[0]}/#a")
+            browser.wait_for("absent; it is passed over", "td")
+        browser.wait_for("its waiters are absent")
+        self.picture("absent")
+        browser.open("about:blank")
 
 
 class LargeNodeTest(PageTest):

@@ -18,7 +18,9 @@ const STATUS_TONES = /** @type {const} */ ({free: "good", held: "info", delayed:
 function summary(lock, now) {
   const {status, holds, holders, waiters} = lock;
   if (status === "free") {
-    return [waiters === 0 ? "No client holds this lock or waits for it." : "This lock is about to pass to a waiting request."];
+    if (waiters === 0) return ["No client holds this lock or waits for it."];
+    const areAbsent = lock.queue.every((waiter) => waiter.is_absent);
+    return [areAbsent ? "No client holds this lock, and its waiters are absent." : "This lock is about to pass to a waiting request."];
   }
   const queue = waiters === 0 ? " No request is waiting." : ` ${counted(waiters, "request is", "requests are")} waiting.`;
   const [first] = holders;

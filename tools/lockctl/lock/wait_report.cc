@@ -157,7 +157,8 @@ void WaitReport::DescribeFrom(Description done, bool only_nested) {
                GoTo(0);
                return DescribeFrom(done);
              }
-             const bool is_blocked = lock.ok() && (!BlockersOf(*lock).empty() || lock->waiters > 0);
+             const bool is_blocked =
+                 lock.ok() && (!BlockersOf(*lock).empty() || (lock->held && lock->waiters > 0));
              if (lock.ok() && !is_blocked && at_ + 1 < claims_.size()) {
                GoTo(at_ + 1);
                DescribeFrom(done);
@@ -201,6 +202,7 @@ WaitReport::NestedWait WaitReport::NestedWaitAt(const LockRecord& lock) const {
       is_queued = true;
       break;
     }
+    if (waiter.is_absent) continue;
     if (is_behind_stuck_request(waiter.mode) ||
         !BlockingHolders(lasting, {waiter.mode, waiter.permits, waiter.of}).empty()) {
       stuck_modes.push_back(waiter.mode);
