@@ -43,8 +43,9 @@ type Client struct {
 	finder       finder
 	link         *link    // to the leader or a node that relays to it, or nil
 	session      *session // or nil
-	connected    *event   // the end of the next search
-	reads        int      // in progress
+	lost         lostSessions
+	connected    *event // the end of the next search
+	reads        int    // in progress
 	usedAt       time.Time
 	warnAt       time.Time       // of an outage, or zero
 	ownWaits     map[string]bool // the names in the warnings of warnOfOwnHolds since ownWaitsAt
@@ -144,7 +145,7 @@ func (c *Client) supervise() {
 // closing. It reports whether both are gone.
 func (c *Client) stopIfDone() bool {
 	s := c.session
-	if c.reads > 0 || (s != nil && s.callers > 0) {
+	if c.reads > 0 || len(c.lost.requests) > 0 || (s != nil && !s.isEmpty()) {
 		c.usedAt = time.Now()
 	}
 	if !c.isClosing && time.Since(c.usedAt) < idleMax {
@@ -172,9 +173,13 @@ func (c *Client) stopIfDone() bool {
 	return true
 }
 
-// flush sends the session's requests that are due.
+// flush sends the requests of sessions that are due.
 func (c *Client) flush() {
-	if c.session != nil && c.link != nil {
+	if c.link == nil {
+		return
+	}
+	c.lost.flush(c.link) // This comes first, so that a try does not find the client's own lost lock.
+	if c.session != nil {
 		c.session.flush(c.link)
 	}
 }
@@ -182,7 +187,7 @@ func (c *Client) flush() {
 // maintainLink searches for the cluster if there is work and no link, or if the link is silent. A
 // silent link stays until the search succeeds, because its node may only be slow.
 func (c *Client) maintainLink() {
-	f, l, hasWork := &c.finder, c.link, c.session != nil || c.reads > 0
+	f, l, hasWork := &c.finder, c.link, c.session != nil || c.reads > 0 || len(c.lost.requests) > 0
 	switch {
 	case !hasWork && time.Since(c.usedAt) > dialTimeout:
 		// A search outlasts its callers. Otherwise calls with short deadlines might never get a link.
@@ -255,9 +260,10 @@ func (c *Client) adopt(found *link, err error) {
 		c.finder.stop()
 		c.finder.backOff(c.clock())
 		c.announce(err)
+		c.lost.requests = nil
 		if s := c.session; s != nil {
 			s.failWaiters(err)
-			if s.id == 0 {
+			if s.id == 0 || s.checkDeadline() <= 0 {
 				s.end("")
 			}
 		}
@@ -292,6 +298,7 @@ func (c *Client) setLink(l *link) {
 	if l != nil {
 		l.wake, l.closed = make(chan struct{}, 1), make(chan struct{})
 		l.pending, l.heardAt = map[uint32]request{}, time.Now()
+		c.lost.isSupported = c.lost.isSupported || l.hello.FeatureLevel >= 6
 		l.writer.Add(1)
 		go c.readLoop(l)
 		go c.writeLoop(l)

@@ -24,6 +24,7 @@ const (
 	opKeepAlive    opcode = 18
 	opClose        opcode = 19
 	opPing         opcode = 20
+	opAbandon      opcode = 22
 	opAcquire      opcode = 32
 	opRelease      opcode = 33
 	opCancel       opcode = 34
@@ -51,6 +52,7 @@ var messageOf = [256]proto.Message{
 	opRelease: &pb.ReleaseReply{}, opCancel: &pb.CancelReply{}, opOutcome: &pb.AcquireOutcome{},
 	opSessionEnded: &pb.SessionEnded{}, opNotLeader: &pb.NotLeader{}, opHoldMarked: &pb.HoldMarked{},
 	opGetLock: &pb.GetLockReply{}, opStatus: &pb.StatusReply{}, opWatch: &pb.WatchReply{},
+	opAbandon: &pb.AbandonSessionReply{},
 }
 
 var (

@@ -266,6 +266,7 @@ func (l *Lock) unlock(isUnused bool) error {
 		cancelAll(cancels, cause)
 		c.mu.Lock()
 	}
+	s.giveBackIfLost()
 	if !a.isOver {
 		s.release(a)
 		c.flush()

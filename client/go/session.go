@@ -13,8 +13,8 @@ import (
 
 // A session carries the locks of a client. Client.mu guards it.
 //
-// If its deadline passes while the application holds locks, the session ends here and is left to
-// expire in the cluster, which tells the next holders that their work may be half done. Without
+// If its deadline passes while the application holds locks, the session ends here, and is given
+// back after the last Unlock. The next holders then learn that the work may be half done. Without
 // holds, the deadline protects nothing. The session then continues if the cluster still has it, so
 // that its waiters keep their places and its cancellations arrive.
 type session struct {
@@ -26,6 +26,7 @@ type session struct {
 	isBusy       bool // An open, attach or close is unanswered.
 	isPinging    bool
 	hasEnded     bool
+	isLost       bool // Its deadline has ended it, and it has yet to be given back.
 	transmission uint64
 	lease        lease
 	isInJeopardy bool
@@ -78,6 +79,7 @@ func (s *session) checkDeadline() time.Duration {
 		if s.lease.isLimitedByGrace() {
 			limit = fmt.Sprint("grace period of ", c.config.Grace)
 		}
+		s.isLost = true
 		s.end(fmt.Sprintf("the session was not renewed within the %s (%s)", limit, cause))
 	}
 	if isInJeopardy := now >= s.lease.jeopardy(); isInJeopardy != s.isInJeopardy {

@@ -100,6 +100,8 @@ func usualExchange(op opcode) (request, reply proto.Message) {
 		return &pb.AttachSessionRequest{}, &pb.AttachSessionReply{}
 	case opKeepAlive:
 		return &pb.KeepAliveRequest{}, &pb.KeepAliveReply{}
+	case opAbandon:
+		return &pb.AbandonSessionRequest{}, &pb.AbandonSessionReply{}
 	case opPing:
 		return &pb.PingRequest{}, &pb.PingReply{}
 	case opStatus:

@@ -242,6 +242,55 @@ class CoreTest(unittest.TestCase):
         self.assertRegex(hold.loss, "maximum hold time of 5 s")
         self.assertEqual((self.machine.outputs.lost, other.loss), ([hold], ""))
 
+    # ---- Lost sessions
+
+    def start_at_level_six(self) -> None:
+        self.start("a")
+        self.nodes["a"][wire.HELLO] = greeting = hello()
+        greeting.feature_level = 6
+
+    def lose(self, count: int = 1) -> list[Acquire]:
+        holds = [self.acquire() for _ in range(count)]
+        self.now += TTL
+        return holds
+
+    def test_a_lost_session_is_given_back_after_its_last_release(self) -> None:
+        self.start_at_level_six()
+        revoked = self.acquire()
+        self.push(wire.HOLD_MARKED, pb.HoldMarked(session_id=17, marks=pb.HoldMarks(revoked_acquire_ids=[1])))
+        for hold in 2 * self.lose(2):
+            self.do(Release(hold), TTL)
+        self.assertEqual(self.sent(wire.ABANDON), [])
+        self.do(Release(revoked), TTL)
+        self.assertEqual(self.sent(wire.ABANDON), [pb.AbandonSessionRequest(
+            session_id=17, nonce=self.sent(wire.OPEN)[0].nonce, is_lost=True)])
+
+    def test_giving_back_is_repeated_until_a_final_reply_and_delays_nothing(self) -> None:
+        self.start_at_level_six()
+        replies = [HANG_UP, FULL, pb.Error(code=pb.ERROR_CODE_INVALID_ARGUMENT)]
+        self.nodes["a"][wire.ABANDON] = lambda _: replies.pop(0)
+        self.assertTrue(self.do(Release(*self.lose()), 0).is_done)
+        self.assertTrue(self.do(Drain(), 0).is_done)
+        self.run_for(2 * TTL)
+        self.assertEqual((replies, self.machine.outputs.warnings, self.machine.step(self.now)), ([], [], NEVER))
+
+    def test_nothing_is_given_back_to_an_old_node_or_before_the_deadline(self) -> None:
+        self.do(Release(*self.lose()), TTL)
+        self.assertEqual(self.sent(wire.ABANDON), [])
+        self.start_at_level_six()
+        self.nodes["a"][wire.KEEP_ALIVE] = pb.Error(code=pb.ERROR_CODE_WRONG_SECRET)
+        hold = self.acquire(2 * TTL)
+        self.do(Release(hold), TTL)
+        self.assertEqual((hold.was_taken_away, self.sent(wire.ABANDON)), (True, []))
+
+    def test_an_idle_client_delivers_its_release_after_a_long_outage(self) -> None:
+        hold = self.acquire()
+        self.nodes.clear()
+        self.do(Release(hold), 10 * TTL)
+        self.nodes["a"], self.requests = {}, []
+        self.run_for(2)
+        self.assertEqual((len(self.sent(wire.RELEASE)), len(self.sent(wire.CLOSE))), (1, 1))
+
     # ---- Waiting
 
     def test_a_waiter_outlives_its_session_and_removes_it(self) -> None:

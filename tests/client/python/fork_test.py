@@ -50,6 +50,25 @@ class ForkTest(unittest.TestCase):
             self.in_child(child)
             self.assertEqual((self.holder("a").token, self.client.get("b").status), (lock.token, "free"))
 
+    def test_only_the_end_of_the_parents_block_gives_a_lost_session_back(self):
+        def child():
+            self.assertRaises(lockd.LockLost, lock.release)
+            self.assertEqual(self.holder("lost").token, lock.token)
+
+        now, slept = lockd.clock.now, 0
+        self.enterContext(mock.patch("lockd.clock.now", lambda: now() + slept))
+        self.client = self.enterContext(lockd.Client(shared_cluster().endpoints, ttl=600, timeout=TIMEOUT))
+        log = capture_log(self)
+        with self.assertRaises(lockd.LockLost), self.client.lock("lost") as lock:
+            slept = 600
+            self.assertTrue(eventually(lambda: log))
+            self.in_child(child)
+            with ThreadPoolExecutor() as threads:
+                threads.submit(lock.release).result()
+            self.assertRaises(lockd.TimedOut, self.client.lock, "lost", wait=0)
+        with self.client.lock("lost", wait=0) as again:
+            self.assertEqual(again.previous, "expired")
+
     def test_threads_that_race_for_the_first_use_share_one_session(self):
         def session_of(name):
             start.wait()

@@ -16,7 +16,7 @@ _REQUESTS = {wire.HELLO: pb.ClientHello, wire.OPEN: pb.OpenSessionRequest, wire.
              wire.KEEP_ALIVE: pb.KeepAliveRequest, wire.CLOSE: pb.CloseSessionRequest, wire.PING: pb.PingRequest,
              wire.ACQUIRE: pb.AcquireRequest, wire.RELEASE: pb.ReleaseRequest, wire.CANCEL: pb.CancelRequest,
              wire.SET_VALUE: pb.SetValueRequest, wire.GET: pb.GetLockRequest, wire.WATCH: pb.WatchRequest,
-             wire.STATUS: pb.StatusRequest, wire.LIST: pb.ListLocksRequest,
+             wire.STATUS: pb.StatusRequest, wire.LIST: pb.ListLocksRequest, wire.ABANDON: pb.AbandonSessionRequest,
              TAKE_SNAPSHOT: pb.TakeSnapshotRequest, READ_SNAPSHOT: pb.ReadSnapshotRequest}
 SILENT = object()
 HANG_UP = object()
@@ -31,7 +31,7 @@ def hello(cluster_id: int = 5, leader: str = "", features: int = 0) -> Any:
 REPLIES = {wire.HELLO: hello(), wire.OPEN: pb.OpenSessionReply(session_id=17), wire.ATTACH: pb.AttachSessionReply(),
            wire.KEEP_ALIVE: pb.KeepAliveReply(), wire.CLOSE: pb.CloseSessionReply(), wire.PING: pb.PingReply(),
            wire.ACQUIRE: pb.AcquireReply(result=pb.ACQUIRE_RESULT_GRANTED, grant=pb.Grant(token=42)),
-           wire.RELEASE: pb.ReleaseReply(result=pb.RELEASE_RESULT_RELEASED),
+           wire.RELEASE: pb.ReleaseReply(result=pb.RELEASE_RESULT_RELEASED), wire.ABANDON: pb.AbandonSessionReply(),
            wire.CANCEL: pb.CancelReply(result=pb.CANCEL_RESULT_CANCELLED), wire.STATUS: pb.StatusReply(leader_id=1)}
 
 

@@ -79,8 +79,8 @@ class Locks:
         return any(attempt.token and attempt.releases is None for attempt in self._attempts.values())
 
     def holds(self) -> list[Acquire]:
-        return [acquire for acquire, attempt in self._attempt_of.items()
-                if attempt.token and attempt.releases is None and not acquire.loss]
+        """Returns the holds that have no Release yet, including the lost ones."""
+        return [acquire for acquire, attempt in self._attempt_of.items() if attempt.token and attempt.releases is None]
 
     # ---- Operations
 

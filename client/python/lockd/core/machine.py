@@ -54,6 +54,7 @@ class Machine:
         self._slowdown = 1  # grows while the leader is slow, so that the client does not reconnect again and again
         self._warned_at = -NEVER
         self._has_fallen_back = False  # The last denial was answered with other credentials.
+        self._may_give_back = False  # A hello has shown feature level 6. A restarted relay may show less.
 
     @property
     def cluster_id(self) -> int:
@@ -73,8 +74,7 @@ class Machine:
         elif isinstance(operation, SetValue):
             self._set_value(operation)
         elif isinstance(operation, Call):
-            self._calls.add(operation)
-            self._unsent_calls[operation] = None
+            self._add_call(operation)
             timeout += operation.request.wait_ms / 1000 if operation.opcode == wire.WATCH else 0
         elif isinstance(operation, Drain):
             self._drains.append(operation)
@@ -139,12 +139,19 @@ class Machine:
             wake_at = min(wake_at, self._calls_paused_until)
         while self._unsent_calls and now >= self._calls_paused_until and self._link and self._link.has_room():
             call = self._unsent_calls.popitem(last=False)[0]
+            if call.opcode == wire.ABANDON and not self._may_give_back:
+                self._calls.discard(call)
+                continue
             self._link.send(call.opcode, call.request.SerializeToString(), now, self._on_call_reply, call,
                             call.opcode == wire.WATCH)
         if self._drains:
             self._complete_drains()
         self._wake_at = max(now, min(wake_at, self._maintain_link(now), timers[0][0] if timers else NEVER))
         return self._wake_at
+
+    def _add_call(self, call: Call) -> None:
+        self._calls.add(call)
+        self._unsent_calls[call] = None
 
     # ---- Sessions
 
@@ -190,6 +197,11 @@ class Machine:
         elif session := self._session_of(acquire):
             session.locks.release(release)
             return
+        elif give_back := acquire.give_back:
+            acquire.give_back = None
+            give_back.holds -= 1
+            if not give_back.holds:
+                self._add_call(give_back)
         self.outputs.complete(release)
 
     def _set_value(self, change: SetValue) -> None:
@@ -274,6 +286,7 @@ class Machine:
                 if isinstance(pending.context, Call) and not pending.context.is_done:
                     self._unsent_calls[pending.context] = None
         self._link = link
+        self._may_give_back |= bool(link and link.hello.feature_level >= 6)
         for session in self._sessions:
             session.on_disconnected()
 
@@ -296,7 +309,7 @@ class Machine:
             suspect_at = link.check_liveness(2 * timeout if link.is_relay else timeout, now)  # A relay has two hops.
             if now < suspect_at and not (finder.is_searching or link.is_relay):
                 return suspect_at
-        has_work = bool(self._calls) or any(not session.has_expired for session in self._sessions)
+        has_work = bool(self._calls or self._sessions)
         must_search = has_work and now >= suspect_at
         wake_at = suspect_at if now < suspect_at else NEVER
         if link and must_search and not finder.is_searching:
@@ -323,6 +336,7 @@ class Machine:
         for call in list(self._calls):
             self.fail(call, Failure(kind, f"{call.subject}: {cause}"))
         for session in self._sessions:
+            session.has_ended |= session.has_expired
             for acquire in session.locks.take_waiters():
                 self.outputs.complete(acquire, not_granted(kind, acquire, cause))
 
@@ -408,14 +422,15 @@ class Machine:
     def _on_call_reply(self, call: Call, reply: Any, now: float) -> None:
         if call.is_optional and isinstance(reply, pb.Error) and reply.code == pb.ERROR_CODE_INVALID_ARGUMENT:
             reply = None
-        if isinstance(reply, pb.Error) and reply.limit_name == b"quota.requests_per_s":
+        is_exhausted = isinstance(reply, pb.Error) and reply.code == pb.ERROR_CODE_RESOURCE_EXHAUSTED
+        if is_exhausted and (reply.limit_name == b"quota.requests_per_s" or call.opcode == wire.ABANDON):
             call.throttle = wire.text(reply.message)
             self._calls_paused_until = now + min(max(reply.retry_after_ms / 1000, 0.02), 1.0)
             if not call.is_done:
                 self._unsent_calls[call] = None
         elif isinstance(reply, pb.Error):
             kind = refusal(reply)
-            if reply.code == pb.ERROR_CODE_RESOURCE_EXHAUSTED:
+            if is_exhausted:
                 kind = Unavailable
             self.fail(call, Failure(kind, f"{call.subject}: {wire.text(reply.message)}"))
         else:

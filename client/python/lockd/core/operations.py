@@ -6,7 +6,7 @@ from .. import lock_pb2 as pb
 from ..endpoints import Endpoint
 from ..errors import LockdError
 from .lease import Lease
-from .wire import text
+from .wire import ABANDON, text
 
 NEVER = float("inf")
 
@@ -87,6 +87,7 @@ class Acquire(Operation):
     ends_at = NEVER  # when the maximum hold time is over
     loss = ""  # why the hold ended without a release
     was_taken_away = False  # The cluster ended the hold while the lease was still valid.
+    give_back: "GiveBack | None" = None  # set from the end of the lease until the Release
 
     def __init__(self, spec: Spec) -> None:
         self.spec = spec
@@ -127,6 +128,15 @@ class Call(Operation):
         self.opcode, self.request = opcode, request
         self.is_optional = is_optional  # If an older node refuses the request, the reply is None and the call does not fail.
         self.subject = subject  # the start of an error message
+
+
+class GiveBack(Call):
+    """Makes a session expire in the cluster, after its lease has ended here. It has no caller and no timeout."""
+
+    def __init__(self, session_id: int, nonce: bytes, holds: int) -> None:
+        request = pb.AbandonSessionRequest(session_id=session_id, nonce=nonce, is_lost=True)
+        super().__init__(ABANDON, request, "a lost session was not given back")
+        self.holds = holds  # It is sent when the application has released all of them.
 
 
 class Drain(Operation):

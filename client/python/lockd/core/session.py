@@ -6,7 +6,7 @@ from . import wire
 from .lease import HoldClock, Lease
 from .link import Link
 from .locks import Locks, not_granted, refusal
-from .operations import NEVER, Acquire, Config, Outputs
+from .operations import NEVER, Acquire, Config, GiveBack, Outputs
 
 _IDLE_MAX = 60.0  # seconds after which a session without locks is closed
 _LIMIT_RETRY = 0.5  # seconds for which an open is repeated before a quota or a limit of the cluster is reported
@@ -53,10 +53,14 @@ class Session:
                       "call kept other threads from running. Use a longer ttl")
         else:
             cause += f" ({errors or 'no node responded'})"
-        # If code may still run under a hold, the session is left to expire in the cluster, because only an expiry
+        # If code may still run under a hold, the session must expire in the cluster, because only an expiry
         # triggers lock-delay and sets `previous`. If the session has only requests, they are cancelled and the session
-        # is closed, so that none of them is granted later.
-        self.has_ended = self.locks.has_holds() or self.locks.is_empty()
+        # is closed. Unlike an expiry, that undoes a grant which has not arrived.
+        holds = self.locks.holds()
+        give_back = GiveBack(self.id, self._nonce, len(holds))
+        for hold in holds:
+            hold.give_back = give_back
+        self.has_ended = bool(holds) or self.locks.is_empty()
         self.has_expired = self.is_retired = True
         self.displaced += self.locks.take_waiters()
         self.locks.lose_all(cause, is_taken_away=False)
@@ -103,7 +107,7 @@ class Session:
         """Reports the start of jeopardy. Returns when the state of the lease changes next."""
         was_in_jeopardy, self._is_in_jeopardy = self._is_in_jeopardy, now >= lease.jeopardy_at
         if self._is_in_jeopardy and not was_in_jeopardy:
-            self._outputs.in_jeopardy += self.locks.holds()
+            self._outputs.in_jeopardy += [hold for hold in self.locks.holds() if not hold.loss]
         return lease.deadline if self._is_in_jeopardy else lease.jeopardy_at
 
     def _ping(self, link: Link, now: float) -> float:

@@ -8,7 +8,7 @@ from google.protobuf.message import DecodeError  # type: ignore[import]
 from .. import lock_pb2 as pb
 
 HELLO, REASON = 1, 2
-OPEN, ATTACH, KEEP_ALIVE, CLOSE, PING = 16, 17, 18, 19, 20
+OPEN, ATTACH, KEEP_ALIVE, CLOSE, PING, ABANDON = 16, 17, 18, 19, 20, 22
 ACQUIRE, RELEASE, CANCEL, OUTCOME, SESSION_ENDED, NOT_LEADER, SET_VALUE, HOLD_MARKED = range(32, 40)
 GET, LIST, STATUS, WATCH = 48, 49, 51, 52
 
@@ -21,7 +21,7 @@ _FROM_NODE = {
     KEEP_ALIVE: pb.KeepAliveReply, CLOSE: pb.CloseSessionReply, PING: pb.PingReply, ACQUIRE: pb.AcquireReply,
     RELEASE: pb.ReleaseReply, CANCEL: pb.CancelReply, OUTCOME: pb.AcquireOutcome, SESSION_ENDED: pb.SessionEnded,
     NOT_LEADER: pb.NotLeader, SET_VALUE: pb.SetValueReply, HOLD_MARKED: pb.HoldMarked, GET: pb.GetLockReply,
-    LIST: pb.ListLocksReply, STATUS: pb.StatusReply, WATCH: pb.WatchReply,
+    LIST: pb.ListLocksReply, STATUS: pb.StatusReply, WATCH: pb.WatchReply, ABANDON: pb.AbandonSessionReply,
 }
 _HEADER = struct.Struct("<IIBBHI")  # length, checksum, opcode, flags, group, request id
 _UINT32 = struct.Struct("<I")

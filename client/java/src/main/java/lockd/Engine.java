@@ -41,6 +41,7 @@ final class Engine {
   /** The callbacks for jeopardy and loss. Each stays here until a thread could be started for it. */
   final List<Runnable> dueCallbacks = new ArrayList<>();
   final LeaderFinder finder;
+  final LostSessions lostSessions = new LostSessions();
   private final List<Session> sessions = new ArrayList<>(); // Only the last one can take new requests.
   private final List<Read> reads = new ArrayList<>();
   // One list for each thread that waits in close(), and so cannot close its holds.
@@ -214,6 +215,7 @@ final class Engine {
         change.run();
         endSessions();
         maintainLink();
+        if (link != null) lostSessions.send(link, now); // A try that follows must not find the client's own lost lock.
         for (Session session : sessions) session.step(link, !isClosed, now);
         reads.removeIf(read -> read.result.isDone());
         for (Read read : reads) read.sendIfDue(link, now);
@@ -410,12 +412,15 @@ final class Engine {
       finder.stop();
       finder.backOff(now);
       failAll(e.reason(), e.getMessage());
+      lostSessions.clear();
+      for (Session session : sessions) session.hasEnded |= session.hasExpired;
     }
   }
 
-  /** An expired session is cleaned up only while there is a link for other reasons. */
+  /** A closed client does not connect to clean up after an expired session. */
   private boolean hasWork() {
-    return !reads.isEmpty() || sessions.stream().anyMatch(Session::isLive);
+    if (isClosed) return sessions.stream().anyMatch(Session::isLive);
+    return !reads.isEmpty() || !sessions.isEmpty() || !lostSessions.isEmpty();
   }
 
   private void setLink(Link next) {

@@ -25,6 +25,7 @@ record Frame(int opcode, int requestId, Reply reply) {
   static final int KEEP_ALIVE = 18;
   static final int CLOSE = 19;
   static final int PING = 20;
+  static final int ABANDON = 22;
   static final int ACQUIRE = 32;
   static final int RELEASE = 33;
   static final int CANCEL = 34;

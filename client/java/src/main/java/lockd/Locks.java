@@ -46,6 +46,8 @@ final class Locks {
   long clusterId;
   /** Set if the session is over, or cannot be continued. */
   String fatalError;
+  /** If the lease has ended with open holds, the request to send when the last of them is closed. */
+  byte[] giveBack;
   /** How soon after the last renewal a maximum hold time needs the next one, to be accurate. */
   long renewWithin = Clock.NEVER;
 
@@ -134,6 +136,7 @@ final class Locks {
     if (isOverdue) OpenHolds.lose(List.of(hold), hold.describeLoss());
     hold.markClosed();
     open.remove(hold);
+    if (giveBack != null && open.isEmpty()) engine.lostSessions.add(giveBack);
     if (hold.released.isDone()) return;
     if (isOverdue) { // The cluster is about to end it. A release would waive the lock-delay, and reset `previous`.
       attempts.remove(hold.acquireId);

@@ -6,7 +6,8 @@ interface Pb {
     int MAGIC = 1, VERSION_MIN = 2, VERSION_MAX = 3, FEATURES = 4, CLUSTER_ID = 5, CLIENT_NAME = 6, TOKEN = 8;
   }
   interface ServerHello {
-    int MAGIC = 1, VERSION = 2, FEATURES = 3, CLUSTER_ID = 4, NODE_ID = 5, REQUESTS_IN_FLIGHT_MAX = 7, LEADER = 8;
+    int MAGIC = 1, VERSION = 2, FEATURES = 3, CLUSTER_ID = 4, NODE_ID = 5, REQUESTS_IN_FLIGHT_MAX = 7, LEADER = 8,
+        FEATURE_LEVEL = 10;
   }
   interface LeaderHint { int NODE_ID = 1, CLIENT_ADDRESS = 2; }
   interface Stamp { int APPLIED_INDEX = 2, CLUSTER_TIME_MS = 3; }
@@ -20,6 +21,7 @@ interface Pb {
   interface KeepAliveRequest { int SESSION_ID = 1, TRANSMISSION = 2, ACKNOWLEDGED_ACQUIRE_IDS = 3; }
   interface KeepAliveReply { int STAMP = 1, MARKS = 3; }
   interface CloseSessionRequest { int SESSION_ID = 1; }
+  interface AbandonSessionRequest { int SESSION_ID = 1, NONCE = 2, IS_LOST = 4; }
   interface PingRequest { int SESSION_ID = 1, EPOCH = 2, TRANSMISSION = 3; }
   interface PingReply { int WAITER_INTERVAL_MS = 4; }
   interface SessionEnded { int SESSION_ID = 2, REASON = 3; }

@@ -7,8 +7,8 @@ import java.util.List;
 
 /** The messages that a node sends. */
 sealed interface Reply {
-  record Hello(long clusterId, long nodeId, long leaderId, String leaderAddress, long features, long inFlightMax)
-      implements Reply {
+  record Hello(long clusterId, long nodeId, long leaderId, String leaderAddress, long features, long inFlightMax,
+      long featureLevel) implements Reply {
     boolean isLeader() {
       return nodeId == leaderId;
     }
@@ -101,7 +101,7 @@ sealed interface Reply {
           it.message(Pb.GetLockReply.STAMP).number(Pb.Stamp.APPLIED_INDEX));
       case Frame.STATUS -> members(it);
       case Frame.PING -> new Pinged((it.number(Pb.PingReply.WAITER_INTERVAL_MS) & 0xFFFFFFFFL) * Clock.MILLISECOND);
-      case Frame.CLOSE, Frame.WATCH -> new Done();
+      case Frame.CLOSE, Frame.ABANDON, Frame.WATCH -> new Done();
       default -> throw new ProtocolException("the node sent a frame with the unexpected opcode " + opcode);
     };
   }
@@ -121,7 +121,7 @@ sealed interface Reply {
     long leaderId = leader.number(Pb.LeaderHint.NODE_ID);
     return new Hello(it.number(Pb.ServerHello.CLUSTER_ID), it.number(Pb.ServerHello.NODE_ID), leaderId,
         leader.text(Pb.LeaderHint.CLIENT_ADDRESS), it.number(Pb.ServerHello.FEATURES),
-        it.number(Pb.ServerHello.REQUESTS_IN_FLIGHT_MAX));
+        it.number(Pb.ServerHello.REQUESTS_IN_FLIGHT_MAX), it.number(Pb.ServerHello.FEATURE_LEVEL));
   }
 
   private static Members members(Fields it) throws IOException {

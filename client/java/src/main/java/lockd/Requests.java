@@ -46,6 +46,11 @@ final class Requests {
     return new Message().number(Pb.CloseSessionRequest.SESSION_ID, sessionId).build();
   }
 
+  static byte[] giveBack(long sessionId, byte[] nonce) {
+    return new Message().number(Pb.AbandonSessionRequest.SESSION_ID, sessionId)
+        .bytes(Pb.AbandonSessionRequest.NONCE, nonce).number(Pb.AbandonSessionRequest.IS_LOST, 1).build();
+  }
+
   static byte[] getLock(byte[] name) {
     return new Message().bytes(Pb.GetLockRequest.NAME, name).build();
   }

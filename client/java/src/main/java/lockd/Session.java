@@ -60,8 +60,9 @@ final class Session {
    */
   void expire(String cause, Consumer<Waiter> move, long now) {
     retire(cause, false, move, now);
-    // If code may still run under a hold, the session is left to expire in the cluster, because only an expiry sets
-    // `previous`. If it has only requests, they are cancelled, so that none of them is granted later.
+    // If code may still run under a hold, the session must expire in the cluster, because only an expiry sets
+    // `previous`. If it has only requests, they are cancelled. Unlike an expiry, that undoes a grant on its way.
+    if (!locks.open.isEmpty()) locks.giveBack = Requests.giveBack(id(), nonce);
     hasEnded = !locks.open.isEmpty() || locks.isEmpty();
     hasExpired = true;
   }

@@ -27,8 +27,8 @@ import org.junit.rules.Timeout;
 public class LeaderFinderTest {
   @Rule public final Timeout timeout = Timeout.seconds(120);
 
-  private static final Reply.Hello LEADER = new Reply.Hello(5, 1, 1, "leader", Frame.FEATURE_RELAY, 100);
-  private static final Reply.Hello RELAY = new Reply.Hello(5, 2, 1, "leader", Frame.FEATURE_RELAY, 100);
+  private static final Reply.Hello LEADER = new Reply.Hello(5, 1, 1, "leader", Frame.FEATURE_RELAY, 100, 0);
+  private static final Reply.Hello RELAY = new Reply.Hello(5, 2, 1, "leader", Frame.FEATURE_RELAY, 100, 0);
 
   private final AtomicLong time = new AtomicLong();
 
@@ -83,7 +83,7 @@ public class LeaderFinderTest {
   private static Function<String, Reply.Hello> polled(String leader, String... silent) {
     return host -> List.of(silent).contains(host) ? null
         : new Reply.Hello(5, host.equals("balancer") ? 'a' : host.charAt(0), leader.isEmpty() ? 0 : leader.charAt(0),
-            leader, Frame.FEATURE_RELAY | Frame.FEATURE_POLL, 100);
+            leader, Frame.FEATURE_RELAY | Frame.FEATURE_POLL, 100, 0);
   }
 
   /** Returns a network in which a has led three members, and has just stepped down with a request pending. */

@@ -62,6 +62,19 @@ public class RulesTest {
   }
 
   @Test
+  public void aLostSessionIsGivenBackWhenItsLastHoldIsClosed() throws Exception {
+    Hold first = client.acquire("a");
+    Hold last = client.acquire("b");
+    slept.set(600 * Clock.SECOND);
+    assertThrows(LockLostException.class, first::close);
+    assertFalse(client.getLock("a").tryLock());
+    assertThrows(LockLostException.class, last::close);
+    try (Hold again = client.acquire("a")) {
+      assertEquals(Hold.Previous.EXPIRED, again.previous());
+    }
+  }
+
+  @Test
   public void aThreadWaitsForAHoldThatItHasHandedOn() throws Exception {
     Hold hold = client.acquire("a");
     assertTrue(assertFails(Reason.DEADLOCK, () -> client.acquire("a")).contains("handOn"));

@@ -56,6 +56,7 @@ public class SchemaTest {
         "session_id: 1 transmission: 2 acknowledged_acquire_ids: 3");
     assertRequest(Requests.ping(1, 2, 3), "PingRequest", "session_id: 1 epoch: 2 transmission: 3");
     assertRequest(Requests.close(1), "CloseSessionRequest", "session_id: 1");
+    assertRequest(Requests.giveBack(1, a), "AbandonSessionRequest", "session_id: 1 nonce: 'a' is_lost: true");
     assertRequest(Requests.getLock(a), "GetLockRequest", "name: 'a'");
     assertRequest(Requests.watch(a, 2, 3), "WatchRequest", "name: 'a' after_index: 2 wait_ms: 3");
     LockRequest all = permits("a", 2, 3).and(permits("b", 4, 5)).and(update("c")).withMaxHold(Duration.ofNanos(1))
@@ -74,7 +75,7 @@ public class SchemaTest {
 
   @Test
   public void repliesAboutSessions() throws IOException {
-    assertReply(new Reply.Hello(7, 2, 2, "a:1", 16, 99), Frame.HELLO, "ServerHello",
+    assertReply(new Reply.Hello(7, 2, 2, "a:1", 16, 99, 0), Frame.HELLO, "ServerHello",
         "magic: 0x314C43444B434F4C version: 1 features: 16 cluster_id: 7 node_id: 2 requests_in_flight_max: 99 "
         + LEADER);
     assertReply(new Reply.Failure(3, "m", "a:1", 50 * Clock.MILLISECOND, true), Frame.OPEN, "Error",

@@ -1,0 +1,72 @@
+package lockd
+
+import (
+	"testing"
+	"time"
+
+	"lockd/internal/pb"
+)
+
+func atLevelSix() script {
+	_, hello := usualExchange(opHello)
+	hello.(*pb.ServerHello).FeatureLevel = 6
+	return always[*pb.ClientHello](hello)
+}
+
+// expectGivenBack takes a lock first, so that the node has received all earlier requests.
+func expectGivenBack(t *testing.T, node *fakeNode, count int) {
+	t.Helper()
+	expect(t, hold(t, node.client, "later").Unlock())
+	if got := received[*pb.AbandonSessionRequest](t, node, 0); len(got) != count {
+		t.Fatalf("got %v instead of %d requests", got, count)
+	}
+}
+
+func TestLostSessionIsGivenBackAfterItsLastUnlock(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, atLevelSix().and(replies[*pb.AbandonSessionRequest](hangUp,
+		refusal(pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED), refusal(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT))))
+	first, last := hold(t, node.client, "a"), hold(t, node.client, "b")
+	node.suspend(node.client.config.TTL)
+	expect(t, first.Unlock(), ErrLost)
+	expect(t, first.Unlock(), ErrUnlocked)
+	expectGivenBack(t, node, 0)
+	expect(t, last.Unlock(), ErrLost)
+	received[*pb.AbandonSessionRequest](t, node, 3)
+	expectGivenBack(t, node, 3)
+}
+
+func TestNothingIsGivenBackToAnOldNodeOrBeforeTheDeadline(t *testing.T) {
+	t.Parallel()
+	old := newFakeNode(t, usual)
+	lock := hold(t, old.client, "a")
+	old.suspend(old.client.config.TTL)
+	expect(t, lock.Unlock(), ErrLost)
+	expectGivenBack(t, old, 0)
+
+	node := newFakeNode(t, atLevelSix())
+	lock = hold(t, node.client, "a")
+	node.setScript(replies[*pb.KeepAliveRequest](refusal(pb.ErrorCode_ERROR_CODE_WRONG_SECRET)))
+	node.suspend(10 * time.Second)
+	receive(t, lock.Context().Done())
+	node.suspend(node.client.config.TTL)
+	expect(t, lock.Unlock(), ErrLost)
+	expectGivenBack(t, node, 0)
+}
+
+func TestCloseDoesNotWaitForALostSession(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, atLevelSix().and(always[*pb.AbandonSessionRequest](silence)))
+	node.client.config.Timeout = time.Hour
+	kept := hold(t, node.client, "a")
+	node.suspend(node.client.config.TTL)
+	expect(t, kept.Err(), ErrLost)
+	dropped := hold(t, node.client, "b")
+	node.suspend(node.client.config.TTL)
+	expect(t, dropped.Unlock(), ErrLost)
+	received[*pb.AbandonSessionRequest](t, node, 1)
+	closed := make(chan error)
+	go func() { closed <- node.client.Close() }()
+	expect(t, receive(t, closed))
+	expect(t, kept.Unlock(), ErrLost)
+}
