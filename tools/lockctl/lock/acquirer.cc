@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
+#include "protocol/open_with_acquire.h"
 #include "tools/lockctl/call.h"
 #include "tools/lockctl/lock/holds_around.h"
 #include "tools/lockctl/lock/messages.h"
@@ -110,11 +111,12 @@ void Acquirer::Wait() {
       .is_poll = lock_.until_done,
       .on_setback = [this](const absl::Status& why) { return OnSetback(why); },
       .on_request = [this](const Session& session) { OnRequest(session); }};
-  // An unanswered open may still be granted. That grant must expire soon, and the wait must not
-  // continue behind it in a new session.
-  const bool expires_soon = lock_.acquire.at_least.count() == 0 &&
-                            lock_.acquire.lock_delay.count() == 0 &&
-                            unconfirmed_ttl() <= kConfirmWithin;
+  // An unanswered open may still be granted, and the wait must not continue behind it in a new
+  // session.
+  const bool expires_soon =
+      MayOpenCarryAcquire({.ttl_ms = unconfirmed_ttl().count(),
+                           .at_least_ms = lock_.acquire.at_least.count(),
+                           .lock_delay_ms = lock_.acquire.lock_delay.count()});
   if (expires_soon && (!waits_since_.has_value() || lock_.acquire.wait == kTry)) {
     terms.on_early_request = [this] { has_requested_early_ = true; };
   }
