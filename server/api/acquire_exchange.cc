@@ -7,14 +7,24 @@
 #include "protocol/base/policy.h"
 #include "protocol/base/text.h"
 #include "protocol/enum_wire.h"
+#include "protocol/open_with_acquire.h"
 #include "server/api/errors.h"
 #include "server/api/lease_exchanges.h"
 
 namespace lockd::api {
 namespace {
 
-constexpr int64_t kWithdrawalTimeoutMs = 60'000;
-constexpr int64_t kUnheardHoldMsMax = 10'000;
+// Sessions do not age during an outage, so the TTL is no bound for a withdrawal.
+constexpr int64_t kWithdrawalTimeoutMs = 3'600'000;
+// Every request during an outage has an unanswered open, so these must not pile up for as long.
+constexpr int64_t kOpenWithdrawalTimeoutMs = 60'000;
+constexpr int64_t kRivalWaitMs = 5'000;
+// A late open or attach takes the session from a waiter, which is absent once that link closes.
+// Only its next keep-alive tells the waiter to attach again.
+constexpr int64_t kKeepAliveMsMax = kUnheardHoldMsMax / 3;
+static_assert(kKeepAliveMsMax < kRivalWaitMs);
+// After this time, the caller of a try with a secret may have been served by another node.
+constexpr int64_t kDelayedAfterMs = 1'000;
 // The acquire has no timeout. An early keep-alive notices a leader that does not respond.
 constexpr int64_t kFirstKeepAliveMs = 1'000;
 // Keep-alives are sent at multiples of this time, so that those of many waiters share a wake-up of
@@ -48,18 +58,18 @@ void AcquireExchange::Begin() {
   wait_until_ = wait_ms_ < 0 ? kNeverLocal : AddMs(now(), wait_ms_);
   if (queues() && request_.poll_ms != 0) poll_until_ = AddMs(now(), request_.poll_ms);
   if (has_secret()) {
+    delayed_at_ = std::min(delayed_at_, AddMs(now(), kDelayedAfterMs));
+    if (!may_wait()) WakeAt(delayed_at_);
     if (link().has_credentials && !link().principal) {
       return Call(Opcode::kWhoAmI, pb::WhoAmIRequest());
     }
     lease_.nonce = DeriveNonce(link().principal.value_or(std::string(kAnonymous)), request_);
   }
   pb::OpenSessionRequest open = StartOver();
-  // An open without a reply may still take the lock, even after a retry at another node has been
-  // granted and released. No caller hears of that hold, so it must expire soon.
-  const bool expires_soon = request_.acquire.at_least_ms() == 0 &&
-                            request_.acquire.lock_delay_ms() == 0 &&
-                            request_.unconfirmed_ttl_ms() <= kUnheardHoldMsMax;
-  if (link().cluster.open_index != 0 && expires_soon) {
+  const UnheardHold hold{.ttl_ms = request_.unconfirmed_ttl_ms(),
+                         .at_least_ms = request_.acquire.at_least_ms(),
+                         .lock_delay_ms = request_.acquire.lock_delay_ms()};
+  if (link().cluster.open_index != 0 && MayOpenCarryAcquire(hold)) {
     open.set_open_index(link().cluster.open_index);
     *open.mutable_acquire() = request_.acquire;
     has_acquired_ = true;
@@ -87,6 +97,7 @@ void AcquireExchange::OnReply(Opcode opcode, absl::string_view payload) {
     case Opcode::kPing:
       return ending_ ? Withdraw() : Resume();
     case Opcode::kKeepAlive:
+      if (ending_) return Withdraw();
       if (now() >= poll_until_) return Finish(WaitingResponse());
       has_rival_ = false;
       ResetBackoff();
@@ -124,11 +135,17 @@ void AcquireExchange::OnAttached(absl::string_view payload) {
   pb::AttachSessionReply reply;
   if (!Parse(payload, &reply)) return;
   // An attach of this request may have taken effect without a reply, but so may that of a rival.
-  if (reply.epoch() != epoch_ + 1 && has_secret()) is_sole_ = false;
+  if (reply.epoch() != epoch_ + 1 && has_secret()) {
+    is_sole_ = false;
+    unheard_after_ms_.reset();
+  } else if (reply.stamp().term() != term_ && !unheard_after_ms_) {
+    // The parked acquires of earlier rivals have failed with their leader.
+    unheard_after_ms_ = reply.stamp().cluster_time_ms();
+  }
   if (reply.epoch() > epoch_ + std::exchange(attaches_, 0)) NoteRival();
   epoch_ = reply.epoch();
   term_ = reply.stamp().term();
-  if (ending_) return Withdraw();
+  if (ending_) return has_rival_ ? AwaitRival() : Withdraw();
   if (!reply.marks().revoked_acquire_ids().empty())
     return Finish(LostResponse(LeaseState::kRevoked));
   if (has_parked()) return KeepAliveIn(request_.unconfirmed_ttl_ms() / 3);
@@ -172,6 +189,9 @@ void AcquireExchange::OnCancelled(absl::string_view payload) {
   const bool holds_nothing =
       reply.result() == pb::CANCEL_RESULT_CANCELLED || reply.result() == pb::CANCEL_RESULT_ENDED;
   if (holds_nothing) return Close();
+  if (unheard_after_ms_ && reply.outcome().grant().granted_time_ms() > *unheard_after_ms_) {
+    return Call(Opcode::kReconcile, GiveBackRequestFor(lease_));
+  }
   Finish(*ending_);
 }
 
@@ -219,11 +239,12 @@ void AcquireExchange::OnError(Opcode opcode, const pb::Error& error) {
 void AcquireExchange::OnWithdrawalError(Opcode opcode, const pb::Error& error) {
   const pb::ErrorCode code = error.code();
   if (opcode == Opcode::kOpenSession) return IsTemporary(error) ? Withdraw() : Finish(*ending_);
-  const bool may_block = has_acquired_ && opcode != Opcode::kCloseSession;
+  const bool may_block = has_acquired_ && !has_rival_ && opcode != Opcode::kCloseSession;
   if (retries_withdrawal_ && may_block) {
     if (IsTemporary(error) || code == pb::ERROR_CODE_RESOURCE_EXHAUSTED) return Probe();
     if (code == pb::ERROR_CODE_NOT_ATTACHED ||
         (code == pb::ERROR_CODE_STALE_EPOCH && !has_secret())) {
+      if (opcode == Opcode::kPing) return Call(Opcode::kAttachSession, NextAttach());
       return Retry(Opcode::kAttachSession, NextAttach());
     }
   }
@@ -232,8 +253,8 @@ void AcquireExchange::OnWithdrawalError(Opcode opcode, const pb::Error& error) {
 
 void AcquireExchange::OnStaleEpoch(Opcode opcode) {
   NoteRival();
-  if (opcode == Opcode::kKeepAlive || opcode == Opcode::kCancel) {
-    // The acquire is still parked, so the rival has not taken over the wait.
+  if (opcode == Opcode::kKeepAlive || opcode == Opcode::kCancel || !has_secret()) {
+    // No rival has taken over the wait: the acquire is still parked, or there can be none.
     return Retry(Opcode::kAttachSession, NextAttach());
   }
   if (opcode == Opcode::kPing && has_rival_ && queues()) return Finish(SupersededResponse());
@@ -241,27 +262,24 @@ void AcquireExchange::OnStaleEpoch(Opcode opcode) {
 }
 
 void AcquireExchange::OnInterrupted(Interruption why) {
+  if (why == Interruption::kStop && response()) return Finish(*response());
   if (why == Interruption::kStop) retries_withdrawal_ = false;
   if (ending_) return;
   // A retry at another node finds the request in its place in the queue.
   if (why == Interruption::kStop && has_secret()) return Finish(StoppingResponse());
-  ending_ = why == Interruption::kStop
-                ? StoppingResponse()
-                : ErrorResponse(400, "withdrawn",
+  if (why == Interruption::kStop) return BeginWithdrawal(StoppingResponse(), /*retries=*/false);
+  BeginWithdrawal(ErrorResponse(400, "withdrawn",
                                 "the request was withdrawn, because the client closed its side of "
-                                "the connection; keep it open while the request waits");
-  ForgetParked();
-  retries_withdrawal_ = why == Interruption::kHangUp;
-  if (retries_withdrawal_) SetCallTimeout(kWithdrawalTimeoutMs);
-  // The node would run the withdrawal under the epoch from this open or attach. Its reply shows
-  // whether that is safe.
-  const bool must_wait = IsInFlight(Opcode::kOpenSession) || IsInFlight(Opcode::kAttachSession) ||
-                         IsInFlight(Opcode::kCloseSession);
-  if (!must_wait) Withdraw();
+                                "the connection; keep it open while the request waits"),
+                  /*retries=*/true);
 }
 
 void AcquireExchange::GiveUp(http::Response response) {
-  Finish(ending_.value_or(std::move(response)));
+  const bool can_withdraw = has_acquired_ && (lease_.session_id != 0 || !has_secret());
+  if (ending_ || is_done() || !can_withdraw) return Finish(ending_.value_or(std::move(response)));
+  Respond(response);
+  expects_retry_ = has_secret();
+  BeginWithdrawal(std::move(response), /*retries=*/true);
 }
 
 // ---- Requests
@@ -269,6 +287,7 @@ void AcquireExchange::GiveUp(http::Response response) {
 pb::OpenSessionRequest AcquireExchange::StartOver() {
   lease_.session_id = 0;
   attaches_ = 0;
+  unheard_after_ms_.reset();
   has_rival_ = has_acquired_ = false;
   return OpenRequest();
 }
@@ -305,32 +324,61 @@ void AcquireExchange::Acquire() {
 }
 
 void AcquireExchange::Resume() {
-  if (has_rival_ && queues()) return Finish(SupersededResponse());
-  Acquire();
+  if (!has_rival_ || !queues()) return Acquire();
+  ending_ = SupersededResponse();
+  Respond(*ending_);
+  AwaitRival();
 }
 
 void AcquireExchange::KeepAliveIn(int64_t delay_ms) {
+  delay_ms = std::min(delay_ms, kKeepAliveMsMax);
   if (!is_sole_ && wait_until_ <= std::min(AddMs(now(), delay_ms), poll_until_))
     return CancelAt(std::max(wait_until_, now()));
-  pb::KeepAliveRequest request;
-  request.set_session_id(lease_.session_id);
-  request.set_is_polling(poll_until_ != kNeverLocal && link().cluster.has_absent_waiters);
   const int64_t due_ns = AddMs(now(), delay_ms).value();
   const bool is_short = delay_ms * kNanosPerMilli < 2 * kKeepAliveGridNs;
   const LocalTime due(is_short ? due_ns : due_ns - due_ns % kKeepAliveGridNs);
   // A poll ends with a keep-alive, which gives the caller the most time for its next request.
-  CallAt(std::min(due, std::max(poll_until_, now())), Opcode::kKeepAlive, request);
+  CallAt(std::min(due, std::max(poll_until_, now())), Opcode::kKeepAlive, KeepAliveRequest());
 }
 
 void AcquireExchange::Probe() {
   ForgetParked();
+  Retry(Opcode::kPing, PingRequest());
+}
+
+pb::PingRequest AcquireExchange::PingRequest() const {
   pb::PingRequest request;
   request.set_session_id(lease_.session_id);
   request.set_epoch(epoch_);
-  Retry(Opcode::kPing, request);
+  return request;
+}
+
+pb::KeepAliveRequest AcquireExchange::KeepAliveRequest() {
+  pb::KeepAliveRequest request;
+  request.set_session_id(lease_.session_id);
+  request.set_is_polling(poll_until_ != kNeverLocal && !ending_ &&
+                         link().cluster.has_absent_waiters);
+  return request;
+}
+
+void AcquireExchange::BeginWithdrawal(http::Response response, bool retries) {
+  ending_ = std::move(response);
+  ForgetParked();
+  retries_withdrawal_ = retries;
+  if (retries)
+    SetCallTimeout(lease_.session_id != 0 ? kWithdrawalTimeoutMs : kOpenWithdrawalTimeoutMs);
+  // The node would run the withdrawal under the epoch from this open or attach. Its reply shows
+  // whether that is safe.
+  const bool must_wait = IsInFlight(Opcode::kOpenSession) || IsInFlight(Opcode::kAttachSession) ||
+                         IsInFlight(Opcode::kCloseSession);
+  if (must_wait) return;
+  // Unlike a ping, a keep-alive succeeds only when the cluster commits again.
+  if (expects_retry_) return Call(Opcode::kKeepAlive, KeepAliveRequest());
+  Withdraw();
 }
 
 void AcquireExchange::Withdraw() {
+  if (expects_retry_) return AwaitRival();
   if (lease_.session_id == 0) {
     const bool must_find_session = has_acquired_ && retries_withdrawal_ && !has_secret();
     return must_find_session ? Retry(Opcode::kOpenSession, OpenRequest()) : Finish(*ending_);
@@ -340,6 +388,13 @@ void AcquireExchange::Withdraw() {
   }
   if (!has_acquired_ || has_rival_) return Finish(*ending_);
   CancelAt(now());
+}
+
+// The session must not expire meanwhile, because the delays of its hold would then apply.
+void AcquireExchange::AwaitRival() {
+  expects_retry_ = false;
+  const int64_t wait_ms = std::min(kRivalWaitMs, request_.unconfirmed_ttl_ms() / 2);
+  CallAt(AddMs(now(), wait_ms), Opcode::kPing, PingRequest());
 }
 
 void AcquireExchange::CancelAt(LocalTime time) {

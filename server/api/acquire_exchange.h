@@ -2,7 +2,7 @@
 //
 //   open ──► acquire, with keep-alives beside it ──► granted: 201
 //              ▲        │ the leader is gone     ├─► refused: close, 409 or 429
-//              │        ▼                        └─► hang-up: withdraw
+//              │        ▼                        └─► hang-up, or 503 in an outage: withdraw
 //           attach ◄── ping ──► a retry has the session: 503
 //
 // From feature level 5 on, the first open of a short lease carries the acquire. If that is granted
@@ -14,10 +14,12 @@
 // Any rival may have told its caller that it holds the lock. Hence these rules:
 //
 //  - A session that may hold a lock is closed only if all its epochs were this request's own.
-//    Otherwise a withdrawal first cancels the acquire, and stops there if it was granted. The node
-//    refuses both commands if a rival has come meanwhile.
-//  - After a hang-up, a request with a secret never opens. It attaches only if a failover
-//    interrupts the withdrawal.
+//    Otherwise a withdrawal first cancels the acquire, and stops there if a rival may have heard of
+//    its grant. The node refuses both commands if a rival has come meanwhile.
+//  - A withdrawal with a secret never opens, because it could not tell whose session it finds. If
+//    its unanswered open carried the acquire, that expires soon.
+//  - After a 503, a request with a secret takes its session when the cluster is back, and withdraws
+//    only if no rival has come 5 s later.
 //  - The leader reports the end of a wait only to the request that sent the acquire last. A request
 //    that has been displaced by a rival gives up, because its caller has presumably retried.
 //  - The queued acquire has the timeout of the request that sent it first. A request with an
@@ -46,8 +48,10 @@ class AcquireExchange final : public Exchange {
   AcquireExchange(LinkState* link, LeaseRequest request, std::string random_nonce);
 
   // A caller that only tries may close its side of the connection and still read the response. If
-  // a failover delays it, it is more likely that the caller has given up.
-  [[nodiscard]] bool may_wait() const override { return queues() || has_met_failover_; }
+  // the request is delayed, it is more likely that the caller has given up, or retried elsewhere.
+  [[nodiscard]] bool may_wait() const override {
+    return queues() || has_met_failover_ || now() >= delayed_at_ || response().has_value();
+  }
 
  private:
   void Begin() override;
@@ -78,7 +82,13 @@ class AcquireExchange final : public Exchange {
   void KeepAliveIn(int64_t delay_ms);
   // Finds out whether there is a leader or a rival. Unlike an attach, a ping has no effect.
   void Probe();
+  [[nodiscard]] pb::PingRequest PingRequest() const;
+  [[nodiscard]] pb::KeepAliveRequest KeepAliveRequest();
+  void BeginWithdrawal(http::Response response, bool retries);
   void Withdraw();
+  // Leaves time for a rival to take the session, and then continues with Withdraw. If the link
+  // closed at once, a rival that still waits would be absent.
+  void AwaitRival();
   void CancelAt(LocalTime time);
   void Close();
   void NoteRival();
@@ -90,6 +100,7 @@ class AcquireExchange final : public Exchange {
   const int64_t wait_ms_;
   LocalTime wait_until_;
   LocalTime poll_until_ = kNeverLocal;
+  LocalTime delayed_at_ = kNeverLocal;
   LeaseHandle lease_;  // its session id is zero until the session is open
   uint64_t epoch_ = 0;
   uint64_t term_ = 0;          // in which `epoch_` was confirmed
@@ -97,8 +108,11 @@ class AcquireExchange final : public Exchange {
   bool is_sole_ = false;       // no other request has ever had the session
   bool has_rival_ = false;     // another one has had it since this one last made progress
   bool has_acquired_ = false;  // the acquire has been sent for this session, or with its open
+  // No rival can have heard of a grant that is later than this cluster time.
+  std::optional<int64_t> unheard_after_ms_;
   bool has_met_failover_ = false;
   bool retries_withdrawal_ = false;
+  bool expects_retry_ = false;            // the withdrawal has yet to leave time for one
   std::optional<http::Response> ending_;  // the response, once only clean-up remains
 };
 

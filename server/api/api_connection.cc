@@ -75,7 +75,7 @@ asio::awaitable<void> ApiConnection::Serve() {
     RefreshLinkWhenIdle();
   }
   CloseLink();
-  co_await channel_.Close();
+  if (!has_responded_early_) co_await channel_.Close();
 }
 
 void ApiConnection::Stop() {
@@ -142,7 +142,7 @@ asio::awaitable<bool> ApiConnection::ServeRequest() {
     pass_.QueueStart(0);
     (void)co_await AwaitTurn(kNoDeadline);
   } else {
-    response = co_await Execute(&request);
+    response = co_await Execute(&parser);
   }
   pass_.Finish();
   share_.SetUse(http::Capacity::Use::kAwaitsPeer);
@@ -218,8 +218,8 @@ asio::awaitable<bool> ApiConnection::Respond(const RequestParser* parser, http::
   // A client that the node does not serve must not take up the connections of others.
   const bool is_unwanted =
       is_turned_away_ || is_dropped_ || link_state_.is_over_quota || response.status == 401;
-  const bool keeps_alive =
-      request.keeps_alive && parser->is_whole() && !is_unwanted && !is_stopping_ && !has_hung_up_;
+  const bool keeps_alive = request.keeps_alive && parser->is_whole() && !is_unwanted &&
+                           !is_stopping_ && !has_hung_up_ && !has_responded_early_;
   const http::Headers headers = ErrorHeaders(response.status, request, route_);
   std::string bytes =
       http::ResponseBytes(request, std::exchange(response, {}), headers, keeps_alive);
@@ -269,7 +269,8 @@ std::optional<http::Response> ApiConnection::CheckCredentials(const http::Reques
 
 // ---- Exchanges
 
-ApiConnection::Outcome ApiConnection::Execute(const http::Request* request) {
+ApiConnection::Outcome ApiConnection::Execute(const http::RequestParser* parser) {
+  const http::Request* const request = &parser->request();
   std::optional<http::Response> refusal = pass_.Admit(route_, &share_);
   is_turned_away_ = refusal.has_value();
   if (refusal) co_return refusal;
@@ -286,11 +287,12 @@ ApiConnection::Outcome ApiConnection::Execute(const http::Request* request) {
   if (is_stopping_) co_return StoppingResponse();
   ExchangeOrResponse made = MakeExchange(*request, &link_state_);
   if (auto* const response = std::get_if<http::Response>(&made)) co_return std::move(*response);
-  co_return co_await RunExchange(request, std::get<std::unique_ptr<Exchange>>(made).get());
+  co_return co_await RunExchange(parser, std::get<std::unique_ptr<Exchange>>(made).get());
 }
 
-ApiConnection::Outcome ApiConnection::RunExchange(const http::Request* request,
+ApiConnection::Outcome ApiConnection::RunExchange(const http::RequestParser* parser,
                                                   Exchange* exchange) {
+  const http::Request* const request = &parser->request();
   OpenLink(request->authorization);
   link_state_.cluster = links_.cluster();
   frames_.clear();
@@ -307,14 +309,18 @@ ApiConnection::Outcome ApiConnection::RunExchange(const http::Request* request,
     if (!events.empty()) {
       const bool goes_on = co_await WriteEvents(request, std::move(events));
       if (!goes_on) co_return std::nullopt;
-    } else if (exchange->response()) {
+    } else if (exchange->is_done()) {
       break;
+    } else if (exchange->response() && !std::exchange(has_responded_early_, true)) {
+      (void)co_await Respond(parser, *exchange->response());
+      co_await channel_.Close();
     } else {
       const std::chrono::nanoseconds wakeup(exchange->next_wakeup().value());
       timer_.expires_at(std::chrono::steady_clock::time_point(wakeup));
       (void)co_await timer_.async_wait(asio::as_tuple(asio::use_awaitable));
     }
   }
+  if (has_responded_early_) co_return std::nullopt;
   if (exchange->response()->status == 503) CloseLink();
   if (has_hung_up_ && !channel_.IsStillTrusted()) co_return std::nullopt;
   co_return exchange->response();
@@ -323,7 +329,8 @@ ApiConnection::Outcome ApiConnection::RunExchange(const http::Request* request,
 // A hang-up comes before the frames, so that a grant that arrives with it is given back.
 void ApiConnection::Advance(Exchange* exchange) {
   const LocalTime now = TimerNow();
-  if (exchange->may_wait() && !has_hung_up_) WatchCaller();
+  const bool was_watched = exchange->may_wait();
+  if (was_watched) WatchCaller();
   if (has_hung_up_) exchange->Interrupt(Interruption::kHangUp, now);
   if (is_stopping_) exchange->Interrupt(Interruption::kStop, now);
   FrameDecoder decoder(kClientFrameBytesMax);
@@ -332,12 +339,14 @@ void ApiConnection::Advance(Exchange* exchange) {
     exchange->OnFrame(frame, now);
   }
   exchange->OnTime(now);
+  if (!was_watched && exchange->may_wait()) WatchCaller();
   for (NodeRequest& request : exchange->TakeRequests()) {
     if (link_ != 0) links_.Send(link_, std::move(request), route_.is_urgent());
   }
 }
 
 void ApiConnection::WatchCaller() {
+  if (has_hung_up_ || has_responded_early_) return;
   const size_t size_before = unread_.size();
   const bool is_open = !std::exchange(may_have_input_, false) || channel_.ReadAvailable(&unread_);
   Charge();

@@ -1,6 +1,9 @@
 // ApiConnection serves one connection of the API port, one request at a time. It reads and
 // authenticates a request, runs its exchange on the connection's link, and writes the response.
 //
+// If an exchange continues after its response, the channel closes. The request keeps its link and
+// its admission until it is done, so the limits of the port also bound such exchanges.
+//
 // Threading: API thread only.
 #ifndef LOCKD_SERVER_API_API_CONNECTION_H_
 #define LOCKD_SERVER_API_API_CONNECTION_H_
@@ -72,8 +75,8 @@ class ApiConnection : public std::enable_shared_from_this<ApiConnection> {
 
   // These return the response, or nullopt if the connection must be closed without one.
   using Outcome = boost::asio::awaitable<std::optional<http::Response>>;
-  Outcome Execute(const http::Request* request);
-  Outcome RunExchange(const http::Request* request, Exchange* exchange);
+  Outcome Execute(const http::RequestParser* parser);
+  Outcome RunExchange(const http::RequestParser* parser, Exchange* exchange);
   // Waits for the turn that `pass_` has asked for. Returns false at the deadline or if evicted.
   boost::asio::awaitable<bool> AwaitTurn(std::chrono::steady_clock::time_point deadline);
 
@@ -122,7 +125,8 @@ class ApiConnection : public std::enable_shared_from_this<ApiConnection> {
   bool is_stopping_ = false;
   bool is_dropped_ = false;  // the node has closed the link
   bool has_hung_up_ = false;
-  bool awaits_input_ = false;  // a WhenReadable is pending
+  bool has_responded_early_ = false;  // the channel is closed, but the exchange continues
+  bool awaits_input_ = false;         // a WhenReadable is pending
   bool may_have_input_ = false;
 };
 

@@ -10,6 +10,7 @@ namespace {
 
 constexpr int64_t kBackoffMsMin = 10;
 constexpr int kBackoffDoublingsMax = 5;
+constexpr int kLongOutageDoublings = 7;  // after kRetriesMax, which only a withdrawal exceeds
 // Bounds the loops in which some calls succeed, so that the timeout starts again.
 constexpr int kRetriesMax = 50;
 
@@ -21,13 +22,14 @@ void Exchange::Start(LocalTime now) {
 }
 
 void Exchange::OnFrame(const FrameView& frame, LocalTime now) {
-  if (response_) return;
+  if (is_done_) return;
   now_ = now;
   const FrameHeader& header = frame.header;
   if (header.opcode == Opcode::kReason) {
     pb::Reason reason;
     if (!Parse(frame.payload, &reason)) return;
     const std::string message = EscapeName(reason.message());
+    is_done_ = true;
     GiveUp(reason.code() == pb::ERROR_CODE_RESOURCE_EXHAUSTED ? LimitResponse(message, 0)
                                                               : UnavailableResponse(message));
     return;
@@ -53,6 +55,7 @@ void Exchange::OnFrame(const FrameView& frame, LocalTime now) {
 
 void Exchange::OnTime(LocalTime now) {
   now_ = now;
+  if (now >= wake_at_) wake_at_ = kNeverLocal;
   // If this thread was delayed before a first attempt, that must not count against the cluster.
   if (now >= send_at_ && last_error_.empty()) give_up_at_ = kNeverLocal;
   if (now >= give_up_at_) {
@@ -66,7 +69,7 @@ void Exchange::OnTime(LocalTime now) {
 
 void Exchange::Interrupt(Interruption why, LocalTime now) {
   now_ = now;
-  if (!response_ && may_wait()) OnInterrupted(why);
+  if (!is_done_ && may_wait()) OnInterrupted(why);
 }
 
 void Exchange::OnError(Opcode /*opcode*/, const pb::Error& error) {
@@ -96,9 +99,11 @@ void Exchange::Repeat() {
         absl::StrCat("the request was interrupted ", retries_,
                      " times, by failovers or by other requests for the same lease; retry")));
   }
+  const int doublings =
+      retries_ < kRetriesMax ? std::min(retries_, kBackoffDoublingsMax) : kLongOutageDoublings;
+  ++retries_;
   // The jitter keeps concurrent requests for one lease from taking its session away in step.
-  const auto limit_ns = static_cast<uint64_t>(kBackoffMsMin * kNanosPerMilli)
-                        << std::min(retries_++, kBackoffDoublingsMax);
+  const auto limit_ns = static_cast<uint64_t>(kBackoffMsMin * kNanosPerMilli) << doublings;
   Schedule(now_ + static_cast<int64_t>(link_.random.Between(limit_ns / 4, limit_ns)));
 }
 
@@ -125,9 +130,14 @@ uint32_t Exchange::Send(NodeRequest request) {
   return link_.last_request_id;
 }
 
+void Exchange::Respond(http::Response response) {
+  if (!response_) response_ = std::move(response);
+}
+
 void Exchange::Finish(http::Response response) {
-  response_ = std::move(response);
-  send_at_ = give_up_at_ = kNeverLocal;
+  Respond(std::move(response));
+  is_done_ = true;
+  send_at_ = give_up_at_ = wake_at_ = kNeverLocal;
 }
 
 bool Exchange::IsTemporary(const pb::Error& error) {

@@ -3,8 +3,9 @@
 // the request's HTTP connection.
 //
 //   exchange.Start(now);
-//   while (!exchange.response()) {
+//   while (!exchange.is_done()) {
 //     send exchange.TakeRequests() on the link, and exchange.TakeStream() to the caller
+//     send exchange.response() to the caller, as soon as there is one
 //     wait for a frame, a hang-up or next_wakeup(), and pass it in
 //   }
 //
@@ -72,7 +73,7 @@ class Exchange {
   Exchange(const Exchange&) = delete;
   Exchange& operator=(const Exchange&) = delete;
 
-  // Inputs. Those that come after the response has been set are ignored.
+  // Inputs. Those that come when the exchange is done are ignored.
   void Start(LocalTime now);
   void OnFrame(const FrameView& frame, LocalTime now);
   void OnTime(LocalTime now);
@@ -81,12 +82,16 @@ class Exchange {
 
   // Returns true if the exchange can last indefinitely, or is an acquire that has been delayed. All others run to their end.
   [[nodiscard]] virtual bool may_wait() const { return false; }
-  [[nodiscard]] LocalTime next_wakeup() const { return std::min(send_at_, give_up_at_); }
+  [[nodiscard]] LocalTime next_wakeup() const {
+    return std::min({send_at_, give_up_at_, wake_at_});
+  }
   [[nodiscard]] std::vector<NodeRequest> TakeRequests() { return std::exchange(requests_, {}); }
   // Returns the next server-sent events.
   [[nodiscard]] std::string TakeStream() { return std::exchange(stream_, {}); }
-  // After a 503, requests may still be in flight, so the caller must close the link.
   [[nodiscard]] const std::optional<http::Response>& response() const { return response_; }
+  // A failed acquire can continue after its response, and needs the link until it is done. After
+  // that, and after any 503, requests may still be in flight, so the caller must close the link.
+  [[nodiscard]] bool is_done() const { return is_done_; }
 
  protected:
   using Message = google::protobuf::MessageLite;
@@ -96,7 +101,7 @@ class Exchange {
   // Repeats the call if the error is temporary, and otherwise finishes with it.
   virtual void OnError(Opcode opcode, const pb::Error& error);
   virtual void OnInterrupted(Interruption /*why*/) {}
-  // Called after a timeout, and if the node closes the link.
+  // Called after a timeout, and if the node closes the link, in which case is_done() is true.
   virtual void GiveUp(http::Response response) { Finish(std::move(response)); }
 
   // Each of these replaces the current call, whose reply is then ignored. The node may take
@@ -113,6 +118,8 @@ class Exchange {
     timeout_ms_ = timeout_ms;
     give_up_at_ = AddMs(now_, timeout_ms);
   }
+  // Asks for an OnTime, although no call may be due then.
+  void WakeAt(LocalTime time) { wake_at_ = time; }
   void ResetBackoff() { retries_ = 0; }
   [[nodiscard]] bool IsInFlight(Opcode opcode) const {
     return call_id_ != 0 && call_.header.opcode == opcode;
@@ -124,6 +131,8 @@ class Exchange {
   [[nodiscard]] bool has_parked() const { return parked_id_ != 0; }
 
   void Stream(const std::string& events) { stream_ += events; }
+  // Sets the response, unless there is one. Finish also ends the exchange.
+  void Respond(http::Response response);
   void Finish(http::Response response);
 
   // Returns true if the request may have taken effect, and should be sent again.
@@ -148,12 +157,14 @@ class Exchange {
   uint32_t parked_id_ = 0;
   LocalTime send_at_ = kNeverLocal;
   LocalTime give_up_at_ = kNeverLocal;
+  LocalTime wake_at_ = kNeverLocal;
   int retries_ = 0;
   std::string last_error_;  // since the last successful call
 
   std::vector<NodeRequest> requests_;
   std::string stream_;
   std::optional<http::Response> response_;
+  bool is_done_ = false;
 };
 
 }  // namespace lockd::api

@@ -1,6 +1,7 @@
 # The tests that need Node.js are steps of the script `run`.
 lockd_python_test(leases e2e-extra)
 lockd_python_test(lease_options e2e-extra)
+lockd_python_test(withdrawals e2e-extra)
 lockd_python_test(reads e2e-extra)
 lockd_python_test(limits e2e-extra)
 lockd_python_test(admission e2e-extra)

@@ -43,6 +43,7 @@ struct HttpCall {
   LinkState link;
   std::unique_ptr<Exchange> exchange;
   bool is_frozen = false;  // nothing is sent or received
+  bool is_closed = false;
   std::vector<Opcode> sent;
   std::string stream;
 };
@@ -87,9 +88,10 @@ class ApiCluster {
 
   // Passes in what has arrived, and sends what follows from it. The nodes do not run.
   void Step(HttpCall& call) {
-    if (!env_.IsUp(call.at)) return;
+    if (!env_.IsUp(call.at) || call.is_closed) return;
     call.link.cluster.id = env_.node(call.at).database().cluster_id();
     call.link.cluster.is_in_event_ids = true;
+    call.link.cluster.has_absent_waiters = is_level_five_;
     for (const node::Received& frame : call.client.Receive()) {
       call.exchange->OnFrame({frame.header, frame.payload}, env_.now());
     }
@@ -99,6 +101,10 @@ class ApiCluster {
       call.client.SendFrame(request.header, request.payload);
     }
     call.stream += call.exchange->TakeStream();
+    if (call.status() == 503 && call.exchange->is_done()) {
+      call.client.Disconnect();
+      call.is_closed = true;
+    }
   }
   void Pass(int64_t ms) {
     for (; ms > 0; ms -= 10) {
@@ -544,6 +550,162 @@ TEST(ApiRaces, NoOrderOfRetriesHangUpsAndFailoversEndsAReportedLease) {
     }
   }
   EXPECT_GT(grants, 40);
+}
+
+// ---- After a 503
+
+class ApiOutage : public ApiOneCommit {
+ protected:
+  static constexpr char kSecret[] = R"(,"secret":"0123456789abcdef")";
+
+  HttpCall& Long(int node, const std::string& more, int64_t wait_ms = 0) {
+    return Acquire(
+        node, absl::StrCat(R"("name":"a","ttl_ms":900000,"at_least_ms":900000,"wait_ms":)", wait_ms,
+                           more));
+  }
+  void StopMajority() {
+    env_.Crash(follower_);
+    env_.Crash(OtherThan(leader_, follower_));
+  }
+  void StartMajority() {
+    env_.Start(follower_);
+    leader_ = env_.AwaitLeader();
+  }
+  // Lets the open succeed, and leaves the acquire in the log of the leader alone.
+  HttpCall& FailAfterOpen(HttpCall& call) {
+    Pass(10);
+    StopMajority();
+    EXPECT_EQ(Await(call), 503);
+    return call;
+  }
+  bool IsFree() { return Lock().status() == lockd::pb::LOCK_STATUS_FREE; }
+};
+
+TEST_F(ApiOutage, ATryWithoutASecretIsWithdrawnAtOnceEvenAfterMinutes) {
+  HttpCall& call = FailAfterOpen(Long(leader_, ""));
+  Pass(180'000);
+  StartMajority();
+  ASSERT_FALSE(IsFree());
+  Pass(1'500);
+  EXPECT_TRUE(IsFree());
+  EXPECT_EQ(Sessions(), 0u);
+  EXPECT_TRUE(call.exchange->is_done());
+}
+
+TEST_F(ApiOutage, AnOpenThatCarriesItsAcquireIsWithdrawn) {
+  StopMajority();
+  ASSERT_EQ(Await(Acquire(leader_, R"("name":"a")")), 503);
+  StartMajority();
+  ASSERT_FALSE(IsFree());
+  Pass(1'500);
+  EXPECT_EQ(Sessions(), 0u);
+}
+
+TEST_F(ApiOutage, ATryWithASecretIsWithdrawnFiveSecondsAfterTheOutage) {
+  FailAfterOpen(Long(leader_, kSecret));
+  ASSERT_EQ(Await(Long(leader_, kSecret)), 503);
+  StartMajority();
+  Pass(4'900);
+  EXPECT_FALSE(IsFree());
+  Pass(2'000);
+  EXPECT_TRUE(IsFree());
+}
+
+TEST_F(ApiOutage, AShortLeaseIsWithdrawnBeforeItsExpiryStartsItsDelay) {
+  FailAfterOpen(
+      Acquire(leader_, absl::StrCat(R"("name":"a","ttl_ms":3000,"lock_delay_ms":60000)", kSecret)));
+  StartMajority();
+  ASSERT_FALSE(IsFree());
+  Pass(4'000);
+  EXPECT_TRUE(IsFree());
+}
+
+TEST_F(ApiOutage, ARetryWithinFiveSecondsKeepsTheGrant) {
+  HttpCall& first = FailAfterOpen(Long(leader_, kSecret));
+  StartMajority();
+  const uint64_t token = Lock().token();
+  Pass(4'000);
+  ASSERT_EQ(Await(Long(follower_, kSecret)), 201);
+  Pass(10'000);
+  EXPECT_EQ(Lock().token(), token);
+  EXPECT_TRUE(first.exchange->is_done());
+}
+
+TEST_F(ApiOutage, ADuplicateDoesNotWithdrawAGrantThatWasReported) {
+  HttpCall& granted = Long(leader_, kSecret);
+  ASSERT_EQ(Await(granted), 201);
+  FailAfterOpen(Long(leader_, kSecret));
+  StartMajority();
+  Pass(10'000);
+  EXPECT_EQ(absl::StrCat(Lock().token()), granted.Field("token"));
+}
+
+TEST_F(ApiOutage, ALaterPollGivesBackAGrantThatFollowsTheOutage) {
+  HttpCall& blocker = Blocker();
+  const std::string poll = absl::StrCat(kSecret, R"(,"poll_ms":500)");
+  ASSERT_EQ(Await(Long(leader_, poll, -1)), 202);
+  FailAfterOpen(Long(leader_, poll, -1));
+  StartMajority();
+  Pass(2'000);
+  ASSERT_EQ(Await(Use(leader_, "release", blocker)), 200);
+  ASSERT_FALSE(IsFree());
+  Pass(5'000);
+  EXPECT_TRUE(IsFree());
+}
+
+TEST_F(ApiOutage, ANodeThatReturnsLateLeavesTheWaitOfARetryAlone) {
+  HttpCall& blocker = Blocker();
+  HttpCall& first = Long(follower_, kSecret, -1);
+  Pass(100);
+  env_.Isolate(follower_);
+  ASSERT_EQ(Await(first), 503);
+  HttpCall& retry = Long(leader_, kSecret, -1);
+  Pass(2'000);
+  env_.Rejoin(follower_);
+  Pass(10'000);
+  EXPECT_TRUE(first.exchange->is_done());
+  ASSERT_EQ(Await(Use(leader_, "release", blocker)), 200);
+  EXPECT_FALSE(IsFree());
+  EXPECT_EQ(Await(retry), 201);
+}
+
+TEST_F(ApiOutage, ALateOpenDoesNotLeaveAWaiterAbsent) {
+  HttpCall& blocker = Blocker();
+  HttpCall& late = Long(follower_, kSecret, -1);
+  late.is_frozen = true;
+  HttpCall& retry = Long(leader_, kSecret, -1);
+  Pass(2'000);
+  Step(late);
+  Pass(20);
+  late.client.Disconnect();
+  Pass(4'000);
+  ASSERT_EQ(Await(Use(leader_, "release", blocker)), 200);
+  EXPECT_EQ(Await(retry), 201);
+}
+
+TEST_F(ApiOutage, ADelayedTryWhoseCallerHasLeftTakesNoLock) {
+  HttpCall& call = Long(follower_, kSecret);
+  const NodeRequest late = call.exchange->TakeRequests().at(0);
+  Pass(4'000);
+  HangUp(call);
+  call.client.SendFrame(late.header, late.payload);
+  EXPECT_EQ(Await(call), 400);
+  EXPECT_EQ(Sessions(), 0u);
+}
+
+TEST_F(ApiOutage, AStopEndsTheWithdrawal) {
+  Exchange& exchange = *FailAfterOpen(Long(leader_, kSecret)).exchange;
+  ASSERT_FALSE(exchange.is_done());
+  exchange.Interrupt(Interruption::kStop, env_.now());
+  EXPECT_TRUE(exchange.is_done());
+}
+
+TEST_F(ApiOutage, AWithdrawalEndsAfterAnHour) {
+  Exchange& exchange = *FailAfterOpen(Long(leader_, "")).exchange;
+  Pass(100);
+  ASSERT_FALSE(exchange.is_done());
+  exchange.OnTime(AddMs(env_.now(), 3'600'000));
+  EXPECT_TRUE(exchange.is_done());
 }
 
 // ---- Reads

@@ -1,0 +1,71 @@
+"""Which requests a node withdraws, and which keep their places although their connections have ended."""
+import signal
+import time
+import unittest
+
+from api import LONG_MS, ApiTest, Cluster, SharedClusterTest, new_secret
+
+ABSENT_AFTER_S = 1.5  # with a margin
+
+
+class Polls(SharedClusterTest):
+    def test_a_pause_without_a_connection_makes_no_waiter_absent(self) -> None:
+        for caller in (self.leader, self.follower):
+            name = new_secret()
+            blocker = caller.hold(name=name)
+            poll = {"name": name, "owner": "poller", "secret": new_secret(), "wait_ms": LONG_MS, "poll_ms": 50}
+            for _ in range(2):
+                self.expect(caller.acquire(**poll), "202")
+            self.other.queue_up(name, "later")
+            time.sleep(ABSENT_AFTER_S)
+            self.expect(caller.release(blocker), "200")
+            self.assertEqual(caller.holders(name), ["poller"])
+
+    def test_a_hang_up_during_a_later_poll_withdraws(self) -> None:
+        self.leader.hold(name=self.name)
+        for caller in (self.leader, self.follower):
+            poll = {"name": self.name, "owner": "poller", "secret": new_secret(), "poll_ms": LONG_MS}
+            first = self.other.queue_up(**poll)
+            second = caller.start_wait(**poll)
+            self.expect(first.response(), "202")
+            second.hang_up()
+            self.expect_soon(lambda: self.leader.queue(self.name), [])
+
+
+class Outages(ApiTest):
+    def test_requests_that_got_503_are_withdrawn_and_count_until_then(self) -> None:
+        cluster = Cluster(self, 3, "--api-connections-max=3")
+        leader, *followers = cluster.roles()
+        caller, other = self.caller(cluster, leader), self.caller(cluster, followers[0])
+        blocker = caller.hold(name="a")
+        waiters = [caller.start_wait(name="a", at_least_ms=LONG_MS, secret=secret) for secret in (None, None, new_secret())]
+        self.expect_soon(lambda: len(other.queue("a")), 3)
+        for node in followers:
+            cluster.kill(node)
+        for waiter in waiters:
+            self.expect(waiter.response(), "503 unavailable")
+        self.expect(caller.acquire(name="b"), "503 unavailable", "--api-connections-max")
+        self.assertTrue(all(waiter.awaits_close() for waiter in waiters))
+
+        cluster.start(followers[0])
+        cluster.leader()
+        self.expect(other.release(blocker), "200")
+        self.expect_soon(lambda: other.explain("a")["status"], "free")
+        self.expect_soon(cluster.sessions, [])
+        caller.hold(name="a")
+
+    def test_a_delayed_try_is_withdrawn_if_its_caller_has_left(self) -> None:
+        """The leader is frozen for less than an election timeout, so the follower sees no error."""
+        cluster = Cluster(self, 3, "--election-timeout-min=4s", "--election-timeout-max=6s")
+        leader, follower, _ = cluster.roles()
+        caller = self.caller(cluster, follower)
+        cluster.nodes[leader].send_signal(signal.SIGSTOP)
+        caller.start_wait(name="a", wait_ms=0, secret=new_secret()).hang_up()
+        time.sleep(3)
+        cluster.nodes[leader].send_signal(signal.SIGCONT)
+        caller.hold(name="b")  # This takes as many commits as the try would.
+        self.expect_soon(lambda: caller.holders("a"), [])
+
+
+if __name__ == "__main__":
+    unittest.main()
