@@ -295,6 +295,8 @@ uint64_t LockDatabase::ListLocks(absl::string_view prefix, uint64_t cursor, size
     if (!slab.IsLive(lock) || !absl::StartsWith(slab[lock].name.view(), prefix)) continue;
     if (rights != nullptr && !rights->Allow(Verb::kRead, slab[lock].name.view())) continue;
     const LockRecord& record = slab[lock];
+    // Callers take a listed lock for busy, which one with only absent waiters is not.
+    if (record.first_hold == kNoRecord && tables_.locks.NextToTake(lock) == kNoRecord) continue;
     locks->push_back(record.first_hold == kNoRecord
                          ? FreeLockView(tables_, record.name.view(), record.waiter_count)
                          : LockViewOf(tables_, tables_.locks.hold(record.first_hold)));

@@ -123,6 +123,7 @@ class NaiveLockDatabase {
 
     // kWaits: at the first name that it has not taken.
     uint64_t position = 0;
+    uint64_t first_position = 0;
     bool is_absent = false;
     std::optional<ClusterTime> wait_deadline;
     std::optional<ClusterTime> came;  // to this name, if the feature level is one that notes it

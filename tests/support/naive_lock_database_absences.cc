@@ -23,6 +23,7 @@ void NaiveLockDatabase::SetAbsent(Request& request, bool is_absent) {
   for (size_t i = 0; i <= request.taken.size(); ++i) fresh_.insert(request.claims[i].name);
   if (request.taken.empty()) return;
   request.taken.clear();
+  request.position = request.first_position;
   request.came = time_;
   if (IsLive(sessions_.at(request.session)) && !request.is_inherited && WaitsForItself(request)) {
     Finish(request, Outcome(AcquireOutcomeKind::kDeadlock));

@@ -293,6 +293,7 @@ void NaiveLockDatabase::Take(Request& request, uint64_t names) {
   if (names < request.names_missing()) {
     for (; names > 0; --names) request.taken.push_back({++counter_, wall_time_});
     request.position = ++counter_;
+    if (request.first_position == 0 || feature_level_ < 6) request.first_position = counter_;
     if (feature_level_ >= kLevelOfWaitingTimes) request.came = time_;
     return;
   }

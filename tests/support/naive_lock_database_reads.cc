@@ -98,7 +98,7 @@ std::vector<LockView> NaiveLockDatabase::Locks(const std::string& prefix) const 
   std::set<std::string> names;
   for (const auto& [id, request] : requests_) {
     for (size_t i = 0; i < request.taken.size(); ++i) names.insert(request.claims[i].name);
-    if (request.waits()) names.insert(request.next().name);
+    if (request.waits() && !request.is_absent) names.insert(request.next().name);
   }
   std::vector<LockView> views;
   for (const std::string& name : names) {

@@ -55,7 +55,7 @@ void Clients::OnClosed(ConnectionId connection) {
 // ---- For Replication
 
 void Clients::QueueOwnCommands(bool has_housekeeping) {
-  if (disconnects_.NextWakeup() <= context_.now) disconnects_.Report();
+  if (has_housekeeping || links_.has_orphans()) disconnects_.Report();
   if (has_housekeeping) policy_changes_.OnTime(context_.now);
 }
 
@@ -160,15 +160,14 @@ void Clients::EndTurn(raft::Index receiving_index) {
 
 LocalTime Clients::NextWakeup(Timers timers) const {
   if (timers == Timers::kEveryTurn) {
-    const bool has_work = links_.has_parked_to_tell() || reads_.has_work() || answers_.has_owed() ||
-                          intake_.has_paused();
+    const bool has_work = links_.has_parked_to_tell() || links_.has_orphans() ||
+                          reads_.has_work() || answers_.has_owed() || intake_.has_paused();
     if (has_work) return context_.now;
-    return std::min({watches_.NextWakeup(), disconnects_.NextWakeup(),
-                     links_.has_polls() ? links_.NextPollDue() : kNeverLocal});
+    return std::min(watches_.NextWakeup(), links_.has_polls() ? links_.NextPollDue() : kNeverLocal);
   }
   const bool scans = hold_monitor_ && peers_.participates();
   return std::min({links_.NextWakeup(), connection_quota_.NextWakeup(), quota_gate_.NextWakeup(),
-                   scans ? hold_monitor_->NextWakeup() : kNeverLocal});
+                   disconnects_.NextWakeup(), scans ? hold_monitor_->NextWakeup() : kNeverLocal});
 }
 
 // ---- Reports

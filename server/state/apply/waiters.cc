@@ -29,6 +29,7 @@ LockSlot RewindToFirstName(const LockTable& locks, WaiterRecord* waiter) {
   waiter->spec.more.Set(std::move(more));
   waiter->spec.mode = claims.front().mode;
   waiter->reserved = kNoRecord;
+  if (waiter->first_position != 0) waiter->position = std::exchange(waiter->first_position, 0);
   return locks.Find(claims.front().name);
 }
 
@@ -36,6 +37,9 @@ LockSlot RewindToFirstName(const LockTable& locks, WaiterRecord* waiter) {
 
 WaiterSlot Waiters::Enqueue(LockSlot lock, WaiterRecord waiter, size_t available) {
   if (available > 0) lock = holds_.Reserve(lock, available, &waiter);
+  if (waiter.first_position == 0 && tables_.cluster.feature_level() >= 6) {
+    waiter.first_position = waiter.position;  // 0 for a new request
+  }
   waiter.position = tables_.NextNumber();
   if (tables_.cluster.feature_level() >= 2) waiter.queued_at = tables_.time;
   const WaiterSlot slot = Add(lock, waiter);

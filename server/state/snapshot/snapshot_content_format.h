@@ -64,7 +64,7 @@
 //    6 lock      name, session, acquire id, token, time and wall time of the grant, spec
 //   13 free lock [4] name of a lock without holds; at least one waiter follows
 //    7 waiter    session, acquire id, position, deadline, [3] time of joining this queue,
-//                [7] flag absent, spec
+//                [7] flag absent, [7] first position, spec
 //    8 end       counts of sessions, outcomes, locks and waiters; digest (high half, low half)
 //
 //   result       enum kind, enum limit, token, enum mode, fence floor, time of the grant, hold
@@ -259,7 +259,10 @@ void WaiterFields(IO& io, T& w, uint16_t version) {
   io.Number(w.position);
   io.Number(w.deadline);
   if (version >= 3) io.Number(w.queued_at);
-  if (version >= 7) io.Flag(w.is_absent);
+  if (version >= 7) {
+    io.Flag(w.is_absent);
+    io.Number(w.first_position);
+  }
   HoldSpecFields(io, w.spec);
 }
 

@@ -508,7 +508,7 @@ bool SnapshotLoader::IsInOrder(const WaiterRecord& waiter) const {
        {LastOfChain(locks.waiter_slab(), locks[lock_].first_waiter), locks.ConversionAt(lock_)}) {
     if (before != kNoRecord && locks.waiter(before).position >= waiter.position) return false;
   }
-  return IsNumber(waiter.position, tables_.last_number);
+  return IsNumber(waiter.position, tables_.last_number) && waiter.first_position < waiter.position;
 }
 
 bool SnapshotLoader::MayConvert(const WaiterRecord& waiter) const {

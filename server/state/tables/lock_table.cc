@@ -36,7 +36,9 @@ Digest WaiterDigest(const LockRecord& lock, const WaiterRecord& waiter) {
       .Word(waiter.position)
       .Word(waiter.deadline);
   HoldSpecFields(hasher, waiter.spec);
-  if (waiter.is_absent) hasher.Word(uint64_t{1});
+  if (waiter.is_absent || waiter.first_position != 0) {
+    hasher.Word(uint64_t{waiter.is_absent}).Word(waiter.first_position);
+  }
   return hasher.Finish();
 }
 

@@ -141,6 +141,8 @@ struct WaiterRecord {
   SessionId session;
   Sequence acquire;
   uint64_t position = 0;
+  // The position with which it arrived, if it has drawn another since at feature level 6; or 0.
+  uint64_t first_position = 0;
   ClusterTime deadline = kNeverCluster;
   // When it came to this name; kNeverCluster: before feature level 2.
   ClusterTime queued_at = kNeverCluster;

@@ -51,6 +51,9 @@ TEST_F(Absence, AnAttachOrARepeatedOpenTakesAFreeLock) {
     d_.Release(next_, name, d_.Lock(next_, name).token);
     d_.KeepAlive(gone_);
     EXPECT_FALSE(d_.db().GetLock(name).held);
+    std::vector<LockView> listed;
+    EXPECT_EQ(d_.db().ListLocks(name, 0, 10, &listed), 0u);
+    EXPECT_TRUE(listed.empty());
     opens ? d_.Do(OpenSession{gone_.nonce, 10'000, 0, ""}) : d_.Attach(gone_);
     EXPECT_EQ(d_.EventsOf<AcquireDone>().at(0).result.kind, kGranted);
   }
@@ -86,9 +89,11 @@ TEST_F(Absence, AWriterHoldsUpNoReader) {
 TEST_F(Absence, ARequestGivesBackItsReservationsAndStartsAgain) {
   Client last = d_.Open();
   d_.Lock(holder_, "c");
+  const FencingToken token = d_.Lock(holder_, "a").token;
   d_.Ask(gone_, {{"a"}, {"b", kPermits, 2, 3}, {"c"}, {"d", kShared}}, kWaitForever);
   d_.Queue(next_, "a");
   d_.Queue(last, "a");
+  d_.Release(holder_, "a", token);
   Leave(gone_);
   EXPECT_EQ(HolderOf("a"), next_.id);
   EXPECT_FALSE(d_.db().GetLock("b").held);

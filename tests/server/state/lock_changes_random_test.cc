@@ -55,7 +55,8 @@ std::string Text(const KnownLock& lock) {
 
 class Follower {
  public:
-  void Follow(absl::string_view changes) {
+  void Follow(absl::string_view changes, uint32_t feature_level) {
+    feature_level_ = feature_level;
     LockChange change;
     while (NextLockChange(&changes, &change)) Follow(change);
   }
@@ -79,10 +80,11 @@ class Follower {
     });
   }
 
-  // A request that goes back to an earlier name has become absent, and keeps its position.
+  // A request that goes back to an earlier name has become absent, and gets its first position.
   void Enqueue(const std::string& name, Known known) {
-    auto& [last_name, position] = last_queues_[{known.session, known.acquire}];
-    if (std::exchange(last_name, name) < name) position = ++positions_;
+    auto& [last_name, first_position] = last_queues_[{known.session, known.acquire}];
+    const uint64_t position = std::exchange(last_name, name) < name ? ++positions_ : first_position;
+    if (first_position == 0 || feature_level_ < 6) first_position = position;
     known.position = known.converts ? 0 : position;
     List& queue = locks_[name].queue;
     queue.insert(std::ranges::lower_bound(queue, known.position, {}, &Known::position), known);
@@ -130,6 +132,7 @@ class Follower {
   std::map<std::string, KnownLock> locks_;
   std::map<AcquireName, std::pair<std::string, uint64_t>> last_queues_;
   uint64_t positions_ = 0;
+  uint32_t feature_level_ = 0;
 };
 
 KnownLock Read(const LockDatabase& database, const std::string& name) {
@@ -162,7 +165,7 @@ void ExpectFollowed(uint64_t first_seed, uint64_t seeds, int entries) {
       const LogEntry entry = stream.Next();
       const ApplyResult result = database.Apply(entry.time, Encode(entry));
       stream.Learn(entry, result);
-      follower.Follow(result.changes);
+      follower.Follow(result.changes, database.feature_level());
       for (const std::string& name : CommandStream::Names()) {
         const KnownLock read = Read(database, name);
         ASSERT_EQ(Text(follower.lock(name)), Text(read))

@@ -60,6 +60,12 @@ std::optional<size_t> FindLockedAround(const std::vector<Claim>& claims) {
   return std::nullopt;
 }
 
+// Waiters beyond the part of the queue that the record shows count as present.
+bool HasPresentWaiter(const LockRecord& lock) {
+  return lock.waiters > lock.queue.size() ||
+         !std::ranges::all_of(lock.queue, &WaiterRecord::is_absent);
+}
+
 }  // namespace
 
 WaitReport::WaitReport(boost::asio::io_context& context, Client& client, std::vector<Claim> claims,
@@ -102,10 +108,11 @@ void WaitReport::Ask() {
 }
 
 ReadOptions WaitReport::OptionsOfRead() const {
-  // The queue is needed only to find NestedWait::kBehindWaiter. An exclusive request does not need
-  // it, because any enclosing hold blocks that request directly. This also suits nodes of version
-  // 0.1.0, which accept only exclusive requests and refuse to list the queue.
-  const bool needs_queue = !sessions_around_.empty() && claims_[at_].mode != LockMode::kExclusive;
+  // The queue shows which of several names is blocked, and NestedWait::kBehindWaiter. An exclusive
+  // request for one name needs neither, because any enclosing hold blocks it directly. This also
+  // suits nodes of version 0.1.0, which accept only such requests and refuse to list the queue.
+  const bool needs_queue = claims_.size() > 1 ||
+                           (!sessions_around_.empty() && claims_[at_].mode != LockMode::kExclusive);
   return {.timeout = kReportTimeout, .queue_max = needs_queue ? kQueueRead : 0};
 }
 
@@ -158,7 +165,7 @@ void WaitReport::DescribeFrom(Description done, bool only_nested) {
                return DescribeFrom(done);
              }
              const bool is_blocked =
-                 lock.ok() && (!BlockersOf(*lock).empty() || (lock->held && lock->waiters > 0));
+                 lock.ok() && (!BlockersOf(*lock).empty() || HasPresentWaiter(*lock));
              if (lock.ok() && !is_blocked && at_ + 1 < claims_.size()) {
                GoTo(at_ + 1);
                DescribeFrom(done);
