@@ -23,10 +23,11 @@ class Case:
     false_claims: str = ""
 
 
-def broken(fault: str) -> Case:
-    return Case(f"CONNECTIONS=2 FAULT={fault}", false_claims="never_early holder_knows_first")
+def broken(fault: str, parameters: str = "CONNECTIONS=2") -> Case:
+    return Case(f"{parameters} FAULT={fault}", false_claims="never_early holder_knows_first")
 
 
+GIVING_BACK = "CONNECTIONS=2 GIVES_BACK=true"
 CASES = [
     Case("CONNECTIONS=3", "promises"),
     Case("CONNECTIONS=2 TERMS=3 TTL=4", "promises",
@@ -45,6 +46,11 @@ CASES = [
     broken("CLIENT_COUNTS_PING_AS_RENEWAL"),
     broken("CLIENT_USES_OLD_CONNECTIONS"),
     Case("CONNECTIONS=2 FAULT=CLIENT_WAITS_FOR_TIMER", "never_early", "holder_knows_first"),
+    Case(GIVING_BACK, "promises", "never_given_back"),
+    broken("GIVE_BACK_BEFORE_DEADLINE", GIVING_BACK),
+    broken("GIVE_BACK_WHILE_PAUSED", GIVING_BACK),
+    broken("GIVE_BACK_AFTER_TICKET", GIVING_BACK),
+    Case(f"{GIVING_BACK} FAULT=GIVE_BACK_UNDER_GUARD", false_claims="guard_ends_first"),
 ]
 
 
@@ -95,7 +101,7 @@ def check(folder: Path, case: Case) -> bool:
 def counterexample(folder: Path, case: Case) -> str:
     """Returns the steps that the last search has recorded."""
     output = run(folder, "spin", *defines(case), "-t", "-T", MODEL.name)
-    return "\n".join(re.findall(r"(?m)^(?:connection \d|term \d|a tick).*", output))
+    return "\n".join(re.findall(r"(?m)^(?:connection \d|term \d|a tick|the ).*", output))
 
 
 def main() -> int:
@@ -109,7 +115,7 @@ def main() -> int:
         folder = Path(name)
         if fault:
             build_verifier(folder, faults[fault], "-DBFS")  # finds a shortest counterexample
-            verify(folder, "holder_knows_first")
+            verify(folder, faults[fault].false_claims.split()[-1])
             print(counterexample(folder, faults[fault]))
             return 0
         results = [check(folder, case) for case in CASES]

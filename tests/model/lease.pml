@@ -19,6 +19,9 @@
 #ifndef LATE_ATTACHES
 #define LATE_ATTACHES true /* An attach can arrive after the client has abandoned its connection. */
 #endif
+#ifndef GIVES_BACK
+#define GIVES_BACK false /* The client gives back a lost session. */
+#endif
 #ifndef FAULT
 #define FAULT NO_FAULT /* the rule to break */
 #endif
@@ -33,7 +36,11 @@ mtype = {
   CLIENT_COUNTS_FROM_REPLY,
   CLIENT_COUNTS_PING_AS_RENEWAL,
   CLIENT_USES_OLD_CONNECTIONS,
-  CLIENT_WAITS_FOR_TIMER
+  CLIENT_WAITS_FOR_TIMER,
+  GIVE_BACK_BEFORE_DEADLINE,
+  GIVE_BACK_WHILE_PAUSED,
+  GIVE_BACK_AFTER_TICKET,
+  GIVE_BACK_UNDER_GUARD
 };
 
 #define MAX(a, b) ((a) > (b) -> (a) : (b))
@@ -72,7 +79,8 @@ byte applied_epoch[TERMS + 1];
 byte dialled; /* the number of connections so far */
 byte client_ttl_left, client_grace_left;
 bool reports_held;
-#define IS_IN_USE (id + 1 == dialled || (id < dialled && FAULT == CLIENT_USES_OLD_CONNECTIONS))
+bool is_lost; /* The loss is final. Until then, a late reply can revive the session, as with lockctl --pause. */
+#define IS_IN_USE (!is_lost && (id + 1 == dialled || (id < dialled && FAULT == CLIENT_USES_OLD_CONNECTIONS)))
 #define IS_BEFORE_DEADLINE (client_ttl_left > 0 && (GRACE == 0 || client_grace_left > 0))
 
 inline send(kind) {
@@ -92,7 +100,7 @@ inline credit(applies, left, duration) {
 proctype Client(byte id) {
   do
   /* It abandons the previous connection, and opens or attaches on this one. */
-  :: d_step { dialled == id -> dialled++; send(ATTACH) }
+  :: d_step { dialled == id && !is_lost -> dialled++; send(ATTACH) }
   /* It has the reply to the attach, and so it knows the epoch. */
   :: d_step { IS_IN_USE && it.stage == IDLE -> send(KEEP_ALIVE) }
   :: d_step { IS_IN_USE && it.stage == IDLE -> send(PING) }
@@ -157,6 +165,38 @@ proctype Node(byte id) {
   od
 }
 
+/* ---- Giving back a lost session ---- */
+
+bool is_guard_running;
+/* After a ticket or a fork, a second process knows the nonce. It reports a loss, but Client still uses the session. */
+bool has_bystander;
+bool is_give_back_sent, was_given_back;
+
+proctype Program() {
+  do
+  :: d_step { reports_held && !is_guard_running -> is_guard_running = true; printf("the program enters its guard\n") }
+  :: d_step { is_guard_running -> is_guard_running = false; printf("the program drops its hold\n") }
+  :: d_step {
+       epoch > 0 && !is_lost && (!IS_BEFORE_DEADLINE || FAULT == GIVE_BACK_BEFORE_DEADLINE) ->
+       is_lost = true;
+       printf("the client stops renewing the session\n")
+     }
+  :: d_step { FAULT == GIVE_BACK_AFTER_TICKET && reports_held -> has_bystander = true; printf("the program writes a ticket\n") }
+  :: d_step {
+       (is_lost || has_bystander || (FAULT == GIVE_BACK_WHILE_PAUSED && epoch > 0 && !IS_BEFORE_DEADLINE)) &&
+       (!is_guard_running || FAULT == GIVE_BACK_UNDER_GUARD) ->
+       is_give_back_sent = true;
+       printf("the client gives the session back\n")
+     }
+  /* The request needs only the nonce, so it takes effect in any later term and epoch. */
+  :: d_step {
+       is_give_back_sent && !has_ended ->
+       has_ended = true; was_given_back = true; ttl_left = 0; grace_left = 0;
+       printf("the leader ends the session\n")
+     }
+  od
+}
+
 proctype Elections() {
   do
   :: d_step { term < TERMS -> term++; printf("term %d begins\n", term) }
@@ -190,6 +230,10 @@ init {
   byte id;
   atomic {
     for (id : 0 .. CONNECTIONS - 1) { run Client(id); run Node(id) }
+    if
+    :: GIVES_BACK -> run Program()
+    :: else
+    fi;
     run Elections();
     run Time()
   }
@@ -201,14 +245,17 @@ init {
 ltl never_early { [] !(has_ended && IS_BEFORE_DEADLINE) }
 /* The holder reports the loss before a rival gets the lock. */
 ltl holder_knows_first { [] !(has_ended && reports_held) }
-/* Both, in one search. */
-ltl promises { [] !(has_ended && (IS_BEFORE_DEADLINE || reports_held)) }
+/* The client never frees the lock while the code of a guard runs. */
+ltl guard_ends_first { [] !(was_given_back && is_guard_running) }
+/* All three, in one search. */
+ltl promises { [] !(has_ended && (IS_BEFORE_DEADLINE || reports_held || (was_given_back && is_guard_running))) }
 
 /* ---- Claims that must be false. If one were true, the model would miss the situations that matter. ---- */
 
 #define first connections[0]
 #define second connections[1]
 ltl never_ends { [] !has_ended }
+ltl never_given_back { [] !was_given_back }
 ltl never_held_after_failover { [] !(reports_held && second.leader == 2 && second.stage == IDLE) }
 ltl no_grace_after_failover { [] !(grace_left > 0 && second.leader == 2 && second.attach_epoch == 2) }
 ltl no_late_attach_beside_deposed_leader {
