@@ -14,7 +14,7 @@ lockd_library(lockd_client
   SOURCES api/async_election.cc api/blocking_call.cc api/blocking_client.cc api/boot_clock.cc api/client.cc
           api/distributed_lock.cc api/leader_election.cc api/lock_request.cc api/lock_tree.cc api/options.cc api/period.cc
           api/process_exit.cc api/run_once.cc api/run_while_held.cc api/same_build.cc api/session.cc api/state_callback.cc
-          calls/abandon_session.cc calls/call.cc calls/cluster_id_probe.cc calls/lease_calls.cc calls/lock_wait.cc
+          calls/abandon_session.cc calls/call.cc calls/cluster_id_probe.cc calls/lease_calls.cc calls/lock_wait.cc calls/lost_sessions.cc
           calls/node_reader.cc calls/operator_calls.cc calls/principal_calls.cc calls/read_calls.cc calls/session_source.cc
           calls/snapshot_calls.cc calls/unlock_calls.cc calls/watch_core.cc calls/watch_progress.cc
           driver/held_locks.cc driver/session_core.cc driver/session_handles.cc driver/session_links.cc

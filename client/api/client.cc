@@ -9,6 +9,7 @@
 #include "client/calls/call.h"
 #include "client/calls/client_shared.h"
 #include "client/calls/lock_wait.h"
+#include "client/calls/lost_sessions.h"
 #include "client/calls/session_source.h"
 #include "client/driver/session_core.h"
 #include "client/driver/session_registry.h"
@@ -88,9 +89,13 @@ client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOption
 }
 
 std::shared_ptr<internal::SessionCore> NewCore(ClientShared& shared, client::SessionConfig config) {
+  const uint64_t seed = shared.random.Next();
+  if (shared.lost_sessions == nullptr) {
+    shared.lost_sessions = std::make_shared<internal::LostSessions>(shared.loop, config, seed);
+  }
   auto core = std::make_shared<internal::SessionCore>(shared.loop, std::move(config),
-                                                      sys::RandomBytes(kNonceBytes),
-                                                      shared.random.Next(), shared.waits);
+                                                      sys::RandomBytes(kNonceBytes), seed,
+                                                      shared.waits, shared.lost_sessions);
   if (!shared.options.quiet) shared.waits->Add(core);
   internal::AddWeak(shared.sessions, core);
   asio::use_service<internal::SessionRegistry>(shared.loop.strand.get_inner_executor().context())
@@ -148,6 +153,7 @@ void ClientShared::CloseAll(bool keeps_holds, absl::AnyInvocable<void()> done) {
   };
   has_ended = true;
   kept->CloseAll();
+  if (lost_sessions != nullptr) lost_sessions->Stop();
   const auto last = std::make_shared<Last>(std::move(done));
   for (const std::weak_ptr<SessionCore>& weak : sessions) {
     const std::shared_ptr<SessionCore> core = weak.lock();

@@ -26,6 +26,7 @@
 namespace lockd::internal {
 
 class CallCancellation;
+class LostSessions;
 
 struct ClientShared {
   ClientShared(boost::asio::io_context& the_context, ClientOptions the_options,
@@ -67,6 +68,7 @@ struct ClientShared {
   bool has_ended = false;  // set by CloseAll; later calls fail
   std::vector<std::weak_ptr<CallCancellation>> calls;
   std::vector<std::weak_ptr<SessionCore>> sessions;
+  std::shared_ptr<LostSessions> lost_sessions;  // null before the first session
   std::weak_ptr<client::ClusterIdProbe> probe;  // the last one
   // The newest state that a read of the leader has shown.
   ClusterId seen_cluster_id;

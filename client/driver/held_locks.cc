@@ -91,6 +91,7 @@ void HeldLocks::ShowValueError(const client::SetValueDone& done) {
 
 void HeldLocks::ReportLost(const client::SessionActions& actions) {
   for (const client::HoldLost& lost : actions.lost) {
+    if (holds_.Find(lost.hold) != nullptr) lost_.insert(lost.hold);
     // A revoked hold stays until its release, so that exit() does not confirm the revocation.
     Report(lost.is_revoked ? std::weak_ptr(Find(lost.hold)) : holds_.Take(lost.hold));
     EndObservers(lost.hold, SessionState::kLost);
@@ -98,6 +99,7 @@ void HeldLocks::ReportLost(const client::SessionActions& actions) {
 }
 
 void HeldLocks::ReportAllLost() {
+  holds_.ForEach([this](client::OperationId hold, const auto&) { lost_.insert(hold); });
   for (const std::weak_ptr<HoldState>& lost : holds_.TakeAll()) Report(lost);
   for (const auto& [hold, all] : std::exchange(observers_, {})) {
     for (const auto& observer : all) observer->OnState(SessionState::kLost);

@@ -6,6 +6,7 @@
 #define LOCKD_CLIENT_DRIVER_HELD_LOCKS_H_
 
 #include <memory>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -37,6 +38,7 @@ class HeldLocks {
   void Add(const std::shared_ptr<HoldState>& hold) { holds_.Add(hold->operation, hold); }
   void Remove(client::OperationId hold) {
     holds_.Take(hold);
+    if (!lost_.empty()) lost_.erase(hold);
     if (!observers_.empty()) EndObservers(hold, SessionState::kClosed);
   }
   void Observe(client::OperationId hold, std::shared_ptr<HoldObserver> observer);
@@ -44,6 +46,8 @@ class HeldLocks {
   void DropObservers() { std::exchange(observers_, {}); }
   [[nodiscard]] std::shared_ptr<HoldState> Find(client::OperationId hold);
   [[nodiscard]] bool empty() const { return holds_.empty(); }
+  // Returns true if the program has released every hold, including the lost ones.
+  [[nodiscard]] bool are_all_dropped() const { return holds_.empty() && lost_.empty(); }
   template <typename Function>
   void ForEach(const Function& function) const {
     holds_.ForEach([&](client::OperationId, const std::weak_ptr<HoldState>& weak) {
@@ -67,6 +71,7 @@ class HeldLocks {
 
   const client::Loop& loop_;
   OperationMap<std::weak_ptr<HoldState>> holds_;
+  std::set<client::OperationId> lost_;  // Code may still run under these.
   absl::flat_hash_map<client::OperationId, std::vector<std::shared_ptr<HoldObserver>>> observers_;
   bool is_in_jeopardy_ = false;
 };

@@ -22,14 +22,17 @@ constexpr int kFlushRoundsMax = 16;
 }  // namespace
 
 SessionCore::SessionCore(const client::Loop& loop, client::SessionConfig config, std::string nonce,
-                         uint64_t seed, std::shared_ptr<WaitMonitor> waits)
+                         uint64_t seed, std::shared_ptr<WaitMonitor> waits,
+                         std::shared_ptr<SessionObserver> observer)
     : loop_(loop),
       fsm_(std::move(config), nonce, seed, BootClock::Read()),
       validity_(std::make_shared<SessionValidityState>()),
       waits_(std::move(waits)),
+      observer_(std::move(observer)),
       links_(loop_, fsm_, *this, seed),
       timer_(loop.strand) {
   validity_->nonce = std::move(nonce);
+  observer_->OnStarted();
 }
 
 SessionCore::~SessionCore() {
@@ -150,7 +153,7 @@ void SessionCore::Close(Completion<absl::Status> done) {
   validity_->is_ended_by_program = true;
   if (done) close_done_.push_back(std::move(done));
   const LocalTime now = CatchUp();
-  fsm_.Close(now);
+  fsm_.Close(now, hold_use_);
   const SessionState state = fsm_.state(now);
   if (state != SessionState::kClosing && !close_done_.empty()) {
     // It was over before. Completes from the loop like everything else.
@@ -161,6 +164,7 @@ void SessionCore::Close(Completion<absl::Status> done) {
 
 void SessionCore::LeaveIfHolding() {
   if (holds_.empty()) return;
+  NeverGiveBack();
   validity_->is_ended_by_program = true;
   const LocalTime now = CatchUp();
   acquires_.ForEach([&](OperationId wait, const AcquireCall&) { fsm_.Cancel(now, wait); });
@@ -232,6 +236,7 @@ void SessionCore::Flush(LocalTime now) {
   if (validity_->process.IsInherited()) {
     // Nothing more is sent: not the close, nor another open that would find the parent's session.
     validity_->is_ended_by_program = true;
+    NeverGiveBack();
     fsm_.OnLost(now);
     fsm_.Close(now);
   }
@@ -262,6 +267,18 @@ void SessionCore::Flush(LocalTime now) {
     next_wakeup = std::min(next_wakeup, waits_->Poll(now));
   }
   ArmTimer(next_wakeup);
+  if (fsm_.is_over()) GiveBackIfDropped();
+}
+
+void SessionCore::GiveBackIfDropped() {
+  if (!std::exchange(is_end_observed_, true)) observer_->OnEnded();
+  const bool is_left_behind = fsm_.has_timed_out() || is_close_unconfirmed_;
+  if (!is_left_behind || fsm_.session_id().is_zero() || !holds_.are_all_dropped()) return;
+  if (!std::exchange(may_give_back_, false)) return;
+  LostSession lost{.id = fsm_.session_id(), .nonce = validity_->nonce, .close = {}};
+  // If the session has only waited, an expiry would apply the delays of a grant that it has missed.
+  if (is_close_unconfirmed_ || hold_use_ == client::HoldUse::kUnused) lost.close = hold_use_;
+  observer_->GiveBack(std::move(lost));
 }
 
 void SessionCore::CarryOut(LocalTime now, SessionActions& actions) {
@@ -322,6 +339,7 @@ void SessionCore::OnGranted(const std::shared_ptr<HoldState>& hold,
                             const client::AcquireDone& granted) {
   hold->OnGranted(Owner(), validity_.get(), granted);
   holds_.Add(hold);
+  hold_use_ = client::HoldUse::kUsed;
 }
 
 void SessionCore::ReportEnd() {
@@ -385,6 +403,7 @@ void SessionCore::CompleteAcquire(client::AcquireDone& acquired) {
 }
 
 void SessionCore::CompleteClose(bool acknowledged) {
+  is_close_unconfirmed_ |= !acknowledged;
   std::vector<Completion<absl::Status>> waiting = std::exchange(close_done_, {});
   for (Completion<absl::Status>& done : waiting) {
     done(acknowledged
@@ -429,7 +448,7 @@ LocalTime SessionCore::CloseIfUnused(LocalTime now) {
   unused_since_ = std::min(unused_since_, now);
   if (const LocalTime at = AddMs(unused_since_, kept_for.count()); now < at) return at;
   validity_->Lose();  // A wait must not find the session before the next round has published that.
-  fsm_.Close(now);
+  fsm_.Close(now, hold_use_);
   flush_again_ = true;
   return kNeverLocal;
 }

@@ -26,6 +26,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -48,13 +49,31 @@
 
 namespace lockd::internal {
 
+// A session that is over in this process and has no hold left, but may still exist in the cluster.
+struct LostSession {
+  SessionId id;
+  std::string nonce;
+  std::optional<client::HoldUse> close;  // nullopt: it must end as if it had expired
+};
+
+// Follows all sessions of a client, on the loop.
+class SessionObserver {
+ public:
+  virtual ~SessionObserver() = default;
+  virtual void OnStarted() = 0;
+  // The session no longer keeps the io_context running.
+  virtual void OnEnded() = 0;
+  virtual void GiveBack(LostSession session) = 0;
+};
+
 class SessionCore final : public std::enable_shared_from_this<SessionCore>,
                           private client::SessionLinks::Owner {
  public:
   using OpenCompletion = Completion<absl::StatusOr<Session>>;
 
   SessionCore(const client::Loop& loop, client::SessionConfig config, std::string nonce,
-              uint64_t seed, std::shared_ptr<WaitMonitor> waits);
+              uint64_t seed, std::shared_ptr<WaitMonitor> waits,
+              std::shared_ptr<SessionObserver> observer);
   ~SessionCore();
 
   using BeforeOpen = std::function<void(const std::shared_ptr<SessionCore>& session)>;
@@ -116,6 +135,9 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void Release(ReleaseCall&& call);
   void SetValue(client::OperationId hold, std::string value, Completion<SetValueStatus> done);
   void Close(Completion<absl::Status> done);
+  // Sets what the close reports. The default is kUnused, and each grant changes it to kUsed.
+  void set_hold_use(client::HoldUse use) { hold_use_ = use; }
+  void NeverGiveBack() { may_give_back_ = false; }
   // If the program still has holds, cancels the waits and drops the connection, so that the holds
   // last until the session expires. The program sees them as lost.
   void LeaveIfHolding();
@@ -169,6 +191,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void CompleteResume(const client::OpenDone& opened);
   void CompleteAcquire(client::AcquireDone& acquired);
   void CompleteClose(bool acknowledged);
+  // Called after each flush of a session that is over.
+  void GiveBackIfDropped();
   [[nodiscard]] bool IsUnused() ABSL_LOCKS_EXCLUDED(inbox_mutex_);
   // Returns the time for the next call.
   LocalTime CloseIfUnused(LocalTime now);
@@ -178,6 +202,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   client::SessionFsm fsm_;
   const std::shared_ptr<SessionValidityState> validity_;
   const std::shared_ptr<WaitMonitor> waits_;
+  const std::shared_ptr<SessionObserver> observer_;
 
   client::SessionLinks links_;
   client::BootTimer timer_;
@@ -189,6 +214,10 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   bool flush_again_ = false;
   bool is_in_jeopardy_ = false;
   bool is_end_reported_ = false;
+  bool is_end_observed_ = false;
+  bool is_close_unconfirmed_ = false;
+  bool may_give_back_ = true;
+  client::HoldUse hold_use_ = client::HoldUse::kUnused;
 
   Mutex inbox_mutex_;
   std::vector<SubmittedCall> inbox_ ABSL_GUARDED_BY(inbox_mutex_);
@@ -247,6 +276,9 @@ void AcquireWithSpec(const SessionOwner& session, client::AcquireSpec&& spec,
 [[nodiscard]] SessionCore::OnDeadlock OutsideStrand(const client::Loop& loop,
                                                     SessionCore::OnDeadlock callback);
 void ObserveHold(const HoldState& hold, std::shared_ptr<HoldObserver> observer);
+// These call the functions of SessionCore for the session of `lock`, unless `lock` is empty.
+void SetHoldUse(const DistributedLock& lock, client::HoldUse use);
+void NeverGiveBack(const DistributedLock& lock);
 
 // Returns a result without a lock.
 [[nodiscard]] inline AcquireResult ResultOf(AcquireStatus status, std::string message = {}) {

@@ -127,6 +127,19 @@ void ObserveHold(const HoldState& hold, std::shared_ptr<HoldObserver> observer) 
       }});
 }
 
+void SetHoldUse(const DistributedLock& lock, client::HoldUse use) {
+  if (const std::shared_ptr<HoldState>& hold = StateOf(lock)) {
+    hold->session->core()->Submit(
+        OtherCall{[use](SessionCore& target) { target.set_hold_use(use); }});
+  }
+}
+
+void NeverGiveBack(const DistributedLock& lock) {
+  if (const std::shared_ptr<HoldState>& hold = StateOf(lock)) {
+    hold->session->core()->Submit(OtherCall{[](SessionCore& target) { target.NeverGiveBack(); }});
+  }
+}
+
 void WaitForLoss(const std::shared_ptr<HoldState>& hold, asio::cancellation_slot slot,
                  Completion<absl::Status> done) {
   if (hold->validity->process.IsInherited()) {

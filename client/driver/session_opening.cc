@@ -16,6 +16,8 @@ void SessionCore::Open(OpenCompletion done, BeforeOpen before_open) {
 void SessionCore::Resume(const client::pb::SessionTicket& ticket,
                          Completion<absl::StatusOr<ResumedSession>> done) {
   resume_done_ = std::move(done);
+  hold_use_ = client::HoldUse::kUsed;
+  NeverGiveBack();  // Only the process that has opened a session knows of all work under it.
   fsm_.TakeOver(BootClock::Read(), ticket);
   ScheduleFlush();
 }

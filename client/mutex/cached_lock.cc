@@ -222,6 +222,8 @@ class CachedHold {
         SetOwner(0);
         // If another client already wants the lock, the hold ends with this section.
         on_wanted_.emplace(slot_.get().wanted(), OnWanted{this});
+        // A lost hold in the cache would keep its session from being given back.
+        on_lost_.emplace(slot_.get().lost(), OnWanted{this});
       }
       SessionValidityState& validity = *StateOf(slot_.get())->validity;
       cluster = validity.cluster_id;
@@ -247,6 +249,7 @@ class CachedHold {
 
   void GiveBack() {
     on_wanted_.reset();  // waits for the callback, unless called from it
+    on_lost_.reset();
     fresh_until_ns_ = 0;
     slot_.Exchange({});
   }
@@ -260,6 +263,7 @@ class CachedHold {
   LockSlot slot_;
   bool was_used_ = false;
   std::optional<std::stop_callback<OnWanted>> on_wanted_;
+  std::optional<std::stop_callback<OnWanted>> on_lost_;
 
   Mutex mutex_;
   CondVar ended_;

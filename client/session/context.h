@@ -75,6 +75,7 @@ struct SessionContext {
   const SessionConfig config;
   const std::unique_ptr<RequestEncoder> encoder;
   Life life = Life::kOpening;
+  HoldUse close_use = HoldUse::kUsed;
   std::string end_message;  // why the session was lost or could not be opened
   // While opening: why the leader has refused the session for now, such as a quota.
   std::string open_refusal;

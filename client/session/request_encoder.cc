@@ -172,9 +172,11 @@ void RequestEncoder::Ping(std::string& to, uint32_t request_id, SessionId sessio
   AppendFrame(to, Header(Opcode::kPing, request_id), ping_);
 }
 
-void RequestEncoder::Close(std::string& to, uint32_t request_id, SessionId session) {
+void RequestEncoder::Close(std::string& to, uint32_t request_id, SessionId session, HoldUse use) {
   pb::CloseSessionRequest close;
   close.set_session_id(session.value());
+  close.set_is_unused(use == HoldUse::kUnused);
+  close.set_is_cut_off(use == HoldUse::kCutOff);
   AppendFrame(to, Header(Opcode::kCloseSession, request_id), close);
 }
 

@@ -51,7 +51,7 @@ class RequestEncoder {
                  std::vector<Sequence>* acknowledgements);
   void Ping(std::string& to, uint32_t request_id, SessionId session, ConnectionEpoch epoch,
             uint64_t transmission);
-  void Close(std::string& to, uint32_t request_id, SessionId session);
+  void Close(std::string& to, uint32_t request_id, SessionId session, HoldUse use);
   static void Status(std::string& to, uint32_t request_id);
 
   // `wait`: what is left of that in `asked`. `converts`: the acquire whose hold gets this mode;

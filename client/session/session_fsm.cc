@@ -98,6 +98,7 @@ void SessionFsm::CheckDeadlines(LocalTime now) {
     if (now >= std::min(context_.lease.deadline(), close_deadline_)) context_.FinishClose(false);
   } else if (now >= context_.lost_at()) {
     LOCKD_REACH(kClientLossByOwnDeadline);
+    has_timed_out_ = true;
     context_.Lose("the session was not renewed in time: the cluster did not respond");
   }
 }
@@ -105,6 +106,7 @@ void SessionFsm::CheckDeadlines(LocalTime now) {
 void SessionFsm::OnLost(LocalTime now) {
   Advance(now);
   if (context_.life != Life::kLive) return;
+  has_timed_out_ = true;
   context_.Lose("the session was not renewed in time: the cluster did not respond");
   ClearAway();
 }
@@ -115,11 +117,12 @@ void SessionFsm::ClearAway() {
   link_.Drop();
 }
 
-void SessionFsm::Close(LocalTime now) {
+void SessionFsm::Close(LocalTime now, HoldUse use) {
   Advance(now);
   if (context_.is_over() || context_.life == Life::kClosing) return;
   const bool was_opening = context_.life == Life::kOpening;
   context_.life = Life::kClosing;
+  context_.close_use = use;
   if (was_opening) {
     operations_.EndAll();
     // If the open has taken effect without our knowing, the TTL ends the session.

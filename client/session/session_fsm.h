@@ -95,7 +95,8 @@ class SessionFsm {
   // lost.
   bool Release(LocalTime now, OperationId hold, bool is_unused = false);
   // Ends the session and all that it holds. Everything pending completes with kSessionLost.
-  void Close(LocalTime now);
+  // A cluster that does not support `use` gets kUsed.
+  void Close(LocalTime now, HoldUse use = HoldUse::kUsed);
 
   // -- the link --
   // A driver that dials later than the actions ask calls PutOff and Begin on the finder.
@@ -155,6 +156,8 @@ class SessionFsm {
   [[nodiscard]] const std::string& end_message() const { return context_.end_message; }
   [[nodiscard]] const SessionConfig& config() const { return context_.config; }
   [[nodiscard]] bool is_over() const { return context_.is_over(); }
+  // Returns true if the session was lost by its own deadline, and not by a ticket or a reply.
+  [[nodiscard]] bool has_timed_out() const { return has_timed_out_; }
   [[nodiscard]] bool is_attached() const { return link_.is_attached(); }
   [[nodiscard]] bool IsAttachedOn(LinkId link) const { return is_attached() && link == link_.id(); }
   [[nodiscard]] Attachment attachment() const { return link_.attachment(); }
@@ -184,6 +187,7 @@ class SessionFsm {
   int64_t open_timeout_ms_;
   LocalTime open_deadline_;  // while opening
   LocalTime close_deadline_ = kNeverLocal;
+  bool has_timed_out_ = false;
   bool close_waits_ = false;  // for grants on their way, which are given back unused first
 };
 

@@ -184,6 +184,13 @@ struct OpenDone {
   std::string message;
 };
 
+// What the program has done under the holds that a close releases.
+enum class HoldUse : uint8_t {
+  kUsed,
+  kUnused,  // At-least does not apply, and the record of a crash stays. Needs feature level 5.
+  kCutOff,  // The next holder is told kUnknown. Needs feature level 6.
+};
+
 struct CloseDone {
   bool acknowledged = false;  // if false, the session may remain until its TTL expires
 };

@@ -12,6 +12,7 @@ lockd_test(client_cluster_test LABEL scenario EXTRA
           testing/cancellation_test.cc testing/fake_cluster_test.cc testing/mutex_threads_test.cc testing/standbys_test.cc
           testing/blocking_calls_test.cc testing/callbacks_test.cc testing/misuse_property_test.cc testing/mutex_sessions_test.cc testing/client_rules_test.cc
           testing/released_api_test.cc testing/distant_cluster_test.cc testing/c_api_test.cc testing/endpoints_test.cc testing/acquire_test.cc
+          testing/cancelled_coroutines_test.cc testing/lost_sessions_test.cc
   DEPS lockd_c_api lockd_node_env lockd_testing)
 add_dependencies(threaded_tests client_cluster_test)
 

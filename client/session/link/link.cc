@@ -360,7 +360,8 @@ void Link::SendPing(LocalTime now) {
 
 void Link::SendClose(LocalTime now) {
   const uint32_t request_id = NewControl(now, Opcode::kCloseSession, 0);
-  context_.encoder->Close(context_.actions.send, request_id, context_.session_id);
+  context_.encoder->Close(context_.actions.send, request_id, context_.session_id,
+                          context_.close_use);
 }
 
 }  // namespace lockd::client

@@ -207,6 +207,13 @@ bool Link::OnError(LocalTime now, const Control& control, const pb::Error& error
     SendOpenOrAttach(now);
     return true;
   }
+  // An older cluster knows only the plain close. The feature level in the hello cannot decide this,
+  // because it may have risen since.
+  if (control.opcode == Opcode::kCloseSession && error.code() == pb::ERROR_CODE_INVALID_ARGUMENT &&
+      std::exchange(context_.close_use, HoldUse::kUsed) != HoldUse::kUsed) {
+    SendClose(now);
+    return true;
+  }
   context_.endpoint_errors.Note(server_address_, error.message());
   const bool is_open = control.opcode == Opcode::kOpenSession;
   if (error.code() == pb::ERROR_CODE_PERMISSION_DENIED && has_fallback_ && !is_attached()) {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -111,6 +112,29 @@ TEST(Fork, AChildDoesNotDisturbTheSocketPollerOfItsParent) {
 }
 
 #ifndef ABSL_HAVE_THREAD_SANITIZER  // It ends a child that starts a thread.
+// The child's own session would carry the request that gives the inherited one back.
+TEST(Fork, AChildThatRunsTheLoopDoesNotGiveTheSessionBack) {
+  const LoopbackNode node;
+  boost::asio::io_context context;
+  Client client(context,
+                {.endpoints = {node.address()}, .session = {.ttl = std::chrono::hours(1)}});
+  const auto acquire = [&](std::chrono::milliseconds wait) {
+    std::optional<AcquireResult> result;
+    client.Acquire("a", {.wait = wait}, [&](AcquireResult done) { result = std::move(done); });
+    while (!result.has_value()) context.run_one();
+    return *std::move(result);
+  };
+  AcquireResult held = acquire(kWaitWithoutLimit);
+  ASSERT_TRUE(held.granted());
+  EXPECT_EQ(FirstFailureInChild([&] {
+              context.notify_fork(boost::asio::io_context::fork_child);
+              held.lock.Reset();
+              return acquire(std::chrono::seconds(1)).granted() ? 1 : 0;
+            }),
+            0);
+  EXPECT_EQ(acquire(kTry).status, AcquireStatus::kBusy);
+}
+
 TEST(Fork, AChildCanHaveAClientOfItsOwn) {
   LoopbackNode node;
   BlockingClient parent(At(node));

@@ -363,9 +363,10 @@ class OpenClient {
   std::map<std::string, Request*> requests;  // The runner does not name those of closed clients.
   std::cin.tie(nullptr);                     // Reading must not flush the output of other threads.
   // These holds belong to no thread, and an asynchronous release may not be sent before an exit.
+  // An idle Client does nothing in the background, so that io_context::run can return.
   Emit(way == Way::kMutex     ? "ready"
        : way == Way::kAcquire ? "ready election ownership"
-                              : "ready election exit ownership");
+                              : "ready background election exit ownership");
   const auto work = boost::asio::make_work_guard(AsyncContext());
   for (int i = 0; i < 2 && way == Way::kAsync; ++i)
     std::thread([] { AsyncContext().run(); }).detach();

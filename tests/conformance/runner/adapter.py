@@ -12,8 +12,8 @@ from . import api_ports
 from .verdicts import TIMEOUT, Rule, Violation, poll
 
 OPTIONAL_FEATURES = frozenset({"election", "exit", "native"})  # Even a library may lack these.
-FEATURES = OPTIONAL_FEATURES | {"at-least", "cancel", "cluster-id", "grace", "jeopardy", "log", "max-hold", "ownership",
-                                "pause", "recovery", "reload", "renewal", "tls"}
+FEATURES = OPTIONAL_FEATURES | {"at-least", "background", "cancel", "cluster-id", "grace", "jeopardy", "log", "max-hold",
+                                "ownership", "pause", "recovery", "reload", "renewal", "tls"}
 
 # Receives the event and the fields after the id, on the adapter's reader thread.
 Listener = Callable[[str, list[str]], None]
