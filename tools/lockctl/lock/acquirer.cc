@@ -236,6 +236,7 @@ void Acquirer::TryAgainLater() {
 // command started before the next reply has renewed the session, it would get TERM at once.
 void Acquirer::FinishWhenHealthy() {
   const bool is_lost = hold_.is_session_lost();
+  if (is_lost) internal::SetHoldUse(hold_.lock, client::HoldUse::kUnused);
   if (!is_lost && hold_.is_term_due()) {
     After(kHealthPollInterval, &Acquirer::FinishWhenHealthy);
   } else if (is_lost && OnSetback(absl::AbortedError("the session was lost"))) {

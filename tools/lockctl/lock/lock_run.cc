@@ -265,6 +265,7 @@ void LockRun::StartCommand() {
   }
   if (arguments_.json) PrintGrant();
   deferred_signals_.clear();
+  if (lock_.pause.count() > 0) internal::NeverGiveBack(hold_.lock);
   const absl::Status started = supervisor_.Start(hold_, MakeDeathReport());
   if (!started.ok()) {
     PrintMessage(std::string(started.message()));
@@ -290,8 +291,11 @@ void LockRun::PrintGrant() const {
 void LockRun::OnCommandEnded(const Supervisor::Outcome& outcome) {
   const Child::End& end = outcome.end;
   interrupt_.OnCommandEnded(end.killed_by, outcome.had_terminal);
-  const Releaser::Mode mode =
-      end.exec_error != 0 ? Releaser::Mode::kUnused : Releaser::Mode::kRelease;
+  if (outcome.has_survivors) internal::NeverGiveBack(hold_.lock);
+  const bool is_cut_off = end.killed_by != 0 || outcome.loss != Supervisor::Loss::kNone;
+  const Releaser::Mode mode = end.exec_error != 0 ? Releaser::Mode::kUnused
+                              : is_cut_off        ? Releaser::Mode::kCutOff
+                                                  : Releaser::Mode::kRelease;
   // A command that handles TERM and exits with 0 has probably not finished its work.
   has_command_failed_ = end.exit_status != 0 || end.was_interrupted;
   if (outcome.loss != Supervisor::Loss::kNone) {
@@ -318,10 +322,11 @@ void LockRun::OnLost(const Supervisor::Outcome& outcome, Releaser::Mode mode) {
   runs_again_ = lock_.again && !must_exit;
   const bool expires = mode == Releaser::Mode::kExpire;
   if (runs_again_ && !expires) {
+    Releaser::Drop(std::exchange(hold_, {}), mode);
     AcquireAgain();
   } else if (expires ? must_exit : must_not_close) {
-    // lockctl exits without closing the session. A close would count as a regular release: the next
-    // holder would see "released", and the lock-delay would not apply.
+    // lockctl exits without closing the session. After a close, the next holder would not see
+    // "max_hold", and the lock-delay would not apply.
     phase_ = Phase::kReleasing;
     Exit(kExitLockLost);
   } else {
@@ -346,7 +351,6 @@ void LockRun::OnReleased() {
 void LockRun::AcquireAgain() {
   if (!lock_.quiet) PrintMessage(absl::StrCat("waiting for ", ShownNames(lock_.claims), " again"));
   runs_again_ = false;
-  hold_ = {};  // The session is closed in the background.
   Acquire();
 }
 

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/calls/principal_calls.h"
+#include "client/driver/session_core.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "protocol/base/time.h"
@@ -16,6 +17,12 @@ namespace {
 
 constexpr std::chrono::milliseconds kExpiryPollInterval{100};
 constexpr std::chrono::milliseconds kExpiryNoticeMin{5'000};
+
+client::HoldUse HoldUseOf(Releaser::Mode mode) {
+  using enum Releaser::Mode;
+  if (mode == kUnused) return client::HoldUse::kUnused;
+  return mode == kCutOff || mode == kExpire ? client::HoldUse::kCutOff : client::HoldUse::kUsed;
+}
 
 }  // namespace
 
@@ -39,6 +46,12 @@ void Releaser::Start(Hold hold, Mode mode, bool has_failed) {
   }
 }
 
+// The close comes first, because the destructor of the lock would be a regular release.
+void Releaser::Drop(Hold hold, Mode mode) {  // NOLINT(performance-unnecessary-value-param)
+  internal::SetHoldUse(hold.lock, HoldUseOf(mode));
+  hold.session.Close([](const absl::Status& /*closed*/) {});
+}
+
 // Only operators read this marker, so errors are ignored.
 void Releaser::MarkFailure(Mode mode) {
   const auto on_reserved = [this, mode](AcquireResult reserve) {
@@ -54,6 +67,8 @@ void Releaser::MarkFailure(Mode mode) {
 }
 
 void Releaser::End(Mode mode) {
+  // A marker needs its at-least, even if the command could not start.
+  if (mode != Mode::kUnused || !mark_.held()) internal::SetHoldUse(hold_.lock, HoldUseOf(mode));
   if (mode == Mode::kMarkDone && lock_.period.has_value()) {
     Mark({.claims = {{.name = lock_.period->marker}}, .options = lock_.period->MarkOptions()},
          "another client holds its marker");
@@ -147,6 +162,7 @@ void Releaser::OnLockRead(const absl::StatusOr<LockRecord>& lock) {
 void Releaser::CloseSession() {
   hold_.session.Close([this](const absl::Status& closed) {
     if (!closed.ok()) PrintUnconfirmedRelease(lock_);
+    hold_ = {};  // With --again, the client can then give a lost session back.
     done_();
   });
 }

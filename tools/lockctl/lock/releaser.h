@@ -22,6 +22,8 @@ class Releaser {
  public:
   enum class Mode : uint8_t {
     kRelease,
+    // A signal has killed the command, or lockctl has stopped it. The next holder sees "unknown".
+    kCutOff,
     // The command has not run, so --at-least does not apply, and a crash stays on record.
     kUnused,
     // The command has succeeded under `once` or --until-done. Writes the period's marker, or
@@ -39,6 +41,8 @@ class Releaser {
   // May be called again after `done` has run.
   // With `has_failed`, `once` first writes the marker of a failed run.
   void Start(Hold hold, Mode mode, bool has_failed = false);
+  // Closes the session in the background. `mode` must be kCutOff or kUnused.
+  static void Drop(Hold hold, Mode mode);
   // Returns an exit status while kMarkDone has not succeeded.
   [[nodiscard]] std::optional<int> failure() const { return failure_; }
 
