@@ -163,11 +163,15 @@ job_faults() {
   return "$status"
 }
 
-# Behind HAProxy, no holder loses its lock in 20 failures of each kind. With waiters and contenders, it has 72 clients.
-# They share two cores with the nodes, which could not do many more TLS handshakes in the time that a silence leaves.
+# Behind HAProxy, no holder loses its lock in 20 failures of each kind. With waiters and contenders, a route has 36 clients.
+# They share two cores with the nodes, and the handshakes of both routes together take all the time that a silence leaves.
 job_balancer() {
   build_adapters
-  random_faults --tls --each=20 --holders=2 --route=balancer --route=balancer-only
+  local route status=0
+  for route in balancer-only balancer; do
+    random_faults --tls --each=10 --holders=2 --route="$route" --logs="build/ci/$step-logs/$route" || status=1
+  done
+  return "$status"
 }
 
 # Prints the pause that each failure causes, for docs/reference/operations.md.
