@@ -79,7 +79,8 @@ var WAITERS_MAX = 32;
 var BATCH = 8;
 var UNDO_MS = 1e3;
 var RELEASE_MS = 1e4;
-var BACKGROUND_MS = 15e3;
+var BACKGROUND_MS = 3e3;
+var FETCH_EVERY = 5;
 var OPTIONAL = ["confirm_within_ms", "poll_ms"];
 var failure = (code, message, cause) => Object.assign(new Error(message, { cause }), { code });
 var outage = (problem, cause) => failure("unavailable", `no lockd node replied in time${problem ? `: ${problem}` : ""}`, cause);
@@ -151,6 +152,7 @@ async function sendDirectly(url, init, address, agent) {
   return new Response(content || null, { status });
 }
 async function send(url, init, round, agent) {
+  if (init.isDirect && !agent) return sendDirectly(url, init);
   const name = nameIn(url), sendByName = () => agent ? sendDirectly(url, init, void 0, agent) : dispatch(url, init);
   if (!name || !hosts.get(name)?.addresses.length) return sendByName();
   if (round % 2 === 0) {
@@ -236,9 +238,10 @@ async function call(cluster, path, body, limit, stop) {
   if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), { attempts: attempts + copies - unsent });
   return reply;
 }
+var meetsOutage = (result) => result.then(() => false, (error) => error?.code === "unavailable");
+var isAnswered = async (cluster, limit, stop) => !await meetsOutage(call(cluster, "openapi.json", void 0, limit, stop));
 async function findNode(cluster, limit, stop) {
-  if (cluster.endpoints.length > 1) await call(cluster, "openapi.json", void 0, limit, stop).catch(() => {
-  });
+  if (cluster.endpoints.length > 1) await isAnswered(cluster, limit, stop);
 }
 var nextCycle = import_promises.setImmediate;
 var paced = 0;
@@ -321,12 +324,14 @@ async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
 }
 function persist(cluster, total, attempt) {
   const elapsed = stopwatch(), first = attempt(cluster, Math.min(total, RELEASE_MS));
-  const isOutage = (result) => result.then(() => false, (error) => error?.code === "unavailable");
   (async () => {
-    for (let result = first, last = 0; await isOutage(result); last++) {
-      await (0, import_promises.setTimeout)(BACKGROUND_MS - performance.now() % BACKGROUND_MS, null, { ref: false });
+    for (let result = first; await meetsOutage(result); ) {
+      const now = performance.now(), tick = Math.floor(now / BACKGROUND_MS) + 1;
+      await (0, import_promises.setTimeout)(tick * BACKGROUND_MS - now, null, { ref: false });
       if (elapsed() >= total) return;
-      result = attempt({ ...cluster, last }, RELEASE_MS / 4);
+      const isDirect = tick % FETCH_EVERY !== 0, init = { ...cluster.init, isDirect };
+      if (isDirect && init.dispatcher) continue;
+      result = attempt({ ...cluster, init, last: isDirect ? tick : tick / FETCH_EVERY }, RELEASE_MS / 4);
     }
   })();
   return first;
@@ -338,9 +343,11 @@ function giveBack(cluster, request, { lease, previous }, isUnused) {
 }
 async function undo(cluster, body, grant) {
   if (grant) return giveBack(cluster, body, grant, true);
-  await findNode(cluster, 0.75 * UNDO_MS);
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
-  await persist(cluster, hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms), async (nodes, limit) => {
+  const total = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
+  if (hasDelay || total > CONFIRM_MS) await findNode(cluster, 0.75 * UNDO_MS);
+  else if (!await isAnswered(cluster, total)) return;
+  await persist(cluster, total, async (nodes, limit) => {
     const found = await call(nodes, "leases", { ...body, wait_ms: 0, poll_ms: void 0 }, limit);
     await giveBack(nodes, body, found, true).catch(() => {
     });

@@ -11,7 +11,7 @@ import {setImmediate, setTimeout as sleep} from "node:timers/promises";
 import {urlToHttpOptions} from "node:url";
 
 /** @typedef {(socket: import("node:net").Socket) => unknown} OnDial */
-/** @typedef {{dispatcher?: unknown, endpoint?: string, onDial?: OnDial, onCopy?: () => unknown}} Extras */
+/** @typedef {{dispatcher?: unknown, endpoint?: string, onDial?: OnDial, onCopy?: () => unknown, isDirect?: boolean}} Extras */
 /** @typedef {RequestInit & Extras & {headers: Headers, signal: AbortSignal}} Attempt */
 /** @typedef {{addresses: dns.LookupAddress[], age: () => number, error?: unknown, pending?: Promise<unknown>}} Host */
 /** @typedef {(url: string, init: Attempt, round: number, agent?: https.Agent) => Promise<Response>} Send */
@@ -35,7 +35,8 @@ const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds wo
 const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
 const UNDO_MS = 1000; // how long a failed acquire waits for its withdrawal, because the program may exit next
 const RELEASE_MS = 10_000; // how long the retries of a release keep the process alive
-const BACKGROUND_MS = 15_000; // between later retries. After an abort, `fetch` can keep the process alive for 10 s.
+const BACKGROUND_MS = 3000; // between later retries
+const FETCH_EVERY = 5; // of those retries. After an abort, `fetch` or a dispatcher can keep the process alive for 10 s.
 const OPTIONAL = ["confirm_within_ms", "poll_ms"]; // An older cluster refuses these by name.
 
 /** @type {(code: string, message: string, cause?: unknown) => Error} */
@@ -144,6 +145,7 @@ async function sendDirectly(url, init, address, agent) {
  * @type {Send}
  */
 export async function send(url, init, round, agent) {
+  if (init.isDirect && !agent) return sendDirectly(url, init);
   const name = nameIn(url), sendByName = () => (agent ? sendDirectly(url, init, undefined, agent) : dispatch(url, init));
   if (!name || !hosts.get(name)?.addresses.length) return sendByName();
   if (round % 2 === 0) {
@@ -250,12 +252,18 @@ export async function call(cluster, path, body, limit, stop) {
   return reply;
 }
 
+/** @type {(result: Promise<unknown>) => Promise<boolean>} */
+const meetsOutage = (result) => result.then(() => false, (error) => error?.code === "unavailable");
+
+/** @type {(cluster: Cluster, limit: number, stop?: AbortSignal) => Promise<boolean>} Sends a read that needs no leader. */
+const isAnswered = async (cluster, limit, stop) => !await meetsOutage(call(cluster, "openapi.json", undefined, limit, stop));
+
 /**
  * An acquire leaves a silent node only after seconds, so this first finds a live one with a read.
  * @type {(cluster: Cluster, limit: number, stop?: AbortSignal) => Promise<void>}
  */
 async function findNode(cluster, limit, stop) {
-  if (cluster.endpoints.length > 1) await call(cluster, "openapi.json", undefined, limit, stop).catch(() => {});
+  if (cluster.endpoints.length > 1) await isAnswered(cluster, limit, stop);
 }
 
 const nextCycle = setImmediate; // A test may replace it later, and a fake that never fires would stop every acquire.
@@ -357,13 +365,15 @@ async function acquire(cluster, {wait_ms = 0, ...request}, waited, cancel) {
  */
 function persist(cluster, total, attempt) {
   const elapsed = stopwatch(), first = attempt(cluster, Math.min(total, RELEASE_MS));
-  const isOutage = (/** @type {Promise<any>} */ result) => result.then(() => false, (error) => error?.code === "unavailable");
   (async () => {
-    for (let result = first, last = 0; await isOutage(result); last++) {
+    for (let result = first; await meetsOutage(result);) {
       // The retries of all requests start together. Otherwise one of them could always be in flight.
-      await sleep(BACKGROUND_MS - performance.now() % BACKGROUND_MS, null, {ref: false});
+      const now = performance.now(), tick = Math.floor(now / BACKGROUND_MS) + 1;
+      await sleep(tick * BACKGROUND_MS - now, null, {ref: false});
       if (elapsed() >= total) return;
-      result = attempt({...cluster, last}, RELEASE_MS / 4);
+      const isDirect = tick % FETCH_EVERY !== 0, /** @type {RequestInit & Extras} */ init = {...cluster.init, isDirect};
+      if (isDirect && init.dispatcher) continue;
+      result = attempt({...cluster, init, last: isDirect ? tick : tick / FETCH_EVERY}, RELEASE_MS / 4);
     }
   })();
   return first;
@@ -387,10 +397,12 @@ function giveBack(cluster, request, {lease, previous}, isUnused) {
  */
 async function undo(cluster, body, grant) {
   if (grant) return giveBack(cluster, body, grant, true);
-  await findNode(cluster, 0.75 * UNDO_MS);
   // An unconfirmed lease soon expires anyway, but its delay would outlast it.
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
-  await persist(cluster, hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms), async (nodes, limit) => {
+  const total = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
+  if (hasDelay || total > CONFIRM_MS) await findNode(cluster, 0.75 * UNDO_MS);
+  else if (!await isAnswered(cluster, total)) return; // A retry whose reply is lost would only renew the lease.
+  await persist(cluster, total, async (nodes, limit) => {
     const found = await call(nodes, "leases", {...body, wait_ms: 0, poll_ms: undefined}, limit);
     await giveBack(nodes, body, found, true).catch(() => {});
   });

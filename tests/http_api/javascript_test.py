@@ -308,6 +308,35 @@ class Example(SharedClusterTest):
             await withLock(cluster, {name, wait_ms: -1}, () => {});
         """, ttl_ms=3_600_000))
 
+    def test_a_release_in_the_background_does_not_wait_for_the_next_turn_of_fetch(self) -> None:
+        """The steady clock stands still, so that turn never comes. Each attempt with fetch takes 5 s."""
+        self.finish(self.start("""
+            import timers from "node:timers/promises";
+            import {syncBuiltinESMExports} from "node:module";
+            const {fetch} = globalThis, {setTimeout} = timers, pauses = [];
+            let skipped = 0;
+            setClocks(() => 0);
+            os.uptime = () => skipped / 1000;
+            await withLock(cluster, {name}, () => {
+              timers.setTimeout = (ms, value, options) => (options?.ref === false && pauses.push(ms), setTimeout(ms, value, options));
+              syncBuiltinESMExports();
+              globalThis.fetch = async () => (skipped += 5000, new Response("", {status: 503}));
+            });
+            await setTimeout(1);
+            assert.deepEqual(pauses, [3000]);
+            while ((await (await fetch(`${cluster.endpoints[0]}/v1/locks/${name}`)).json()).status !== "free") await setTimeout(100);
+        """, ttl_ms=3_600_000))
+
+    def test_a_failed_try_does_not_renew_its_lease_while_all_replies_are_lost(self) -> None:
+        self.finish(self.start("""
+            let acquires = 0;
+            globalThis.fetch = (url) => new Promise(() => (acquires += url.endsWith("/leases")));
+            await assert.rejects(withLock(cluster, {name}, assert.fail), {code: "unavailable"});
+            assert(acquires > 0);
+            acquires = 0;
+            process.on("exit", () => assert.equal(acquires, 0));
+        """, ttl_ms=2000, endpoints=self.cluster.apis[:1]))
+
     def test_the_deadline_counts_from_the_request_not_from_the_response(self):
         """Each response is 20 s late, and then the machine sleeps. The program imitates both with the uptime."""
         self.finish(self.start("""

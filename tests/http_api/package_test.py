@@ -384,6 +384,23 @@ class Package(SharedClusterTest):
             await assert.rejects(client.once(name, () => [10, 20].map(fail), options), RangeError);
             assert(await client.once(name, () => [sleep(10)], options));""")
 
+    def test_a_killed_standby_does_not_delay_the_next_leader(self) -> None:
+        """Its request is made to outlast the test, so only a withdrawal can remove it."""
+        for caller in (self.leader, self.follower):
+            term = caller.hold(name=self.name)
+            standby = self.enterContext(subprocess.Popen(["node", "-e", f"""
+                const {{Client}} = require("lockd-client"), {{fetch}} = globalThis, times = {{ttl_ms: 600_000, poll_ms: 600_000}};
+                globalThis.fetch = (url, init) => fetch(url, {{...init, body: JSON.stringify({{...JSON.parse(init.body), ...times}})}});
+                new Client({{endpoints: "http://{caller.address}", owner: "standby"}}).elect("{self.name}", () => {{}});"""], cwd=PROJECT))
+            self.addCleanup(standby.kill)
+            self.expect_soon(lambda: self.other.queue(self.name), ["standby"])
+            standby.kill()
+            self.expect_soon(lambda: self.other.queue(self.name), [])
+            self.other.queue_up(self.name, "next")
+            self.expect(caller.release(term), "200")
+            self.assertEqual(self.other.holders(self.name), ["next"])
+            self.name += "x"
+
     def test_a_signal_ends_a_term_and_a_campaign(self):
         self.run_program("""
             const end = new AbortController(), {signal} = end;
