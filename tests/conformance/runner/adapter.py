@@ -87,10 +87,13 @@ class Adapter:
             raise Violation(Rule.WRONG_RESULT,
                             f"{self.name} ended with status or signal {end.si_status}{self._last_words()}")
 
-    def stop(self) -> None:
-        """Kills the adapter's process group."""
-        assert self._process.stdin
+    def kill(self) -> None:
+        """Kills the adapter's process group. `stop` must still be called."""
         os.killpg(self._process.pid, signal.SIGKILL)
+
+    def stop(self) -> None:
+        assert self._process.stdin
+        self.kill()
         self._process.wait()
         with contextlib.suppress(BrokenPipeError):
             self._process.stdin.close()
