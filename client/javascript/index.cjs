@@ -144,6 +144,7 @@ async function sendDirectly(url, init, address, agent) {
   const response = await new Promise((resolve2, reject) => {
     const request = (protocol === "https:" ? import_node_https.default : import_node_http.default).request(url, { ...options, signal: pending.signal, agent: agent ?? false }, resolve2);
     if (agent) request.on("socket", (socket) => request.reusedSocket || init.onDial?.(socket));
+    else if (init.isDirect) request.on("socket", (socket) => socket.unref());
     request.on("error", reject).end(body);
   });
   const status = response.statusCode, content = await (0, import_consumers.text)(response);
@@ -184,12 +185,14 @@ async function call(cluster, path, body, limit, stop) {
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
   (0, import_node_events.setMaxListeners)(1e3, signal);
   const init = { ...cluster.init, method: body ? "POST" : "GET" };
+  const ref = !/** @type {Extras} */
+  init.isDirect;
   for (const name of cluster.endpoints.map(nameIn)) {
     if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
   }
   const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
   const isRenewal = path === "leases/renew", mayOverlap = !body || isRenewal;
-  const wait = (attempt, ms) => Promise.race([attempt, (0, import_promises.setTimeout)(Math.max(0, Math.min(ms, limit - elapsed())), null, { signal }).catch(() => {
+  const wait = (attempt, ms) => Promise.race([attempt, (0, import_promises.setTimeout)(Math.max(0, Math.min(ms, limit - elapsed())), null, { signal, ref }).catch(() => {
   })]);
   let reached;
   let reply, lastError, problem = "", attempts = 0, unsent = 0, copies = 0;
@@ -223,7 +226,7 @@ async function call(cluster, path, body, limit, stop) {
       lastError = error;
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
       if (!signal.aborted) cluster.problem = problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
-      return (0, import_promises.setTimeout)(100);
+      return (0, import_promises.setTimeout)(100, void 0, { ref });
     }).finally(() => open.delete(own) && own.abort());
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
     const usual = number === 1 ? 2 * Math.min(cluster.renewal_ms ?? 0, RETRY_MS) : elapsed() / 4;

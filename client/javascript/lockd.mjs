@@ -129,6 +129,7 @@ async function sendDirectly(url, init, address, agent) {
   const response = await new Promise((resolve, reject) => {
     const request = (protocol === "https:" ? https : http).request(url, {...options, signal: pending.signal, agent: agent ?? false}, resolve);
     if (agent) request.on("socket", (socket) => request.reusedSocket || init.onDial?.(socket));
+    else if (init.isDirect) request.on("socket", (socket) => socket.unref());
     request.on("error", reject).end(body);
   });
   const status = response.statusCode, content = await text(response);
@@ -191,6 +192,7 @@ export async function call(cluster, path, body, limit, stop) {
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
   setMaxListeners(1000, signal); // Each recent attempt has a timer.
   const init = {...cluster.init, method: body ? "POST" : "GET"};
+  const ref = !(/** @type {Extras} */ (init).isDirect); // Frequent retries in the background must not delay an exit.
   // During a failover, it may be too late to learn the addresses of the other nodes.
   for (const name of cluster.endpoints.map(nameIn)) {
     if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
@@ -199,7 +201,7 @@ export async function call(cluster, path, body, limit, stop) {
   // Reads and renewals do not disturb each other. Any other attempt takes the session away from the previous one.
   const isRenewal = path === "leases/renew", mayOverlap = !body || isRenewal;
   const wait = (/** @type {Promise<unknown>} */ attempt, /** @type {number} */ ms) =>
-    Promise.race([attempt, sleep(Math.max(0, Math.min(ms, limit - elapsed())), null, {signal}).catch(() => {})]);
+    Promise.race([attempt, sleep(Math.max(0, Math.min(ms, limit - elapsed())), null, {signal, ref}).catch(() => {})]);
   let /** @type {{attempt: Promise<unknown>, age: () => number} | undefined} the last handshake */ reached;
   let /** @type {any} */ reply, lastError, problem = "", attempts = 0, unsent = 0, copies = 0;
   const onCopy = () => copies++;
@@ -235,7 +237,7 @@ export async function call(cluster, path, body, limit, stop) {
       lastError = error;
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
       if (!signal.aborted) cluster.problem = problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
-      return sleep(100);
+      return sleep(100, undefined, {ref});
     }).finally(() => open.delete(own) && own.abort());
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
     const usual = number === 1 ? 2 * Math.min(cluster.renewal_ms ?? 0, RETRY_MS) : elapsed() / 4;
