@@ -218,11 +218,11 @@ job_failover() {
   unshare --net tests/bench/failover/far_member.py build/release/bin
 }
 
-# Progress during faults that do not heal, and no loss from a single fault.
+# Progress during faults that do not heal, no loss from a single fault, and no lock without a holder.
 job_lasting() {
   build release sim
   local base
-  for base in 1000000000 2000000000; do
+  for base in 1000000000 2000000000 4000000000; do
     build/release/bin/sim --seeds "$base..$((base + 299))" --jobs "$cores"
     simulate_fresh "$base" 200
   done

@@ -50,7 +50,6 @@ TEST_F(ResourceDeathTest, ASessionThatEndsEarlyTripsNeverEarly) {
 class Believer : public ClientProcess {
  public:
   void Start() override {}
-  void Crash() override {}
   void Finish() override {}
   [[nodiscard]] bool is_up() const override { return true; }
   [[nodiscard]] bool is_finished() const override { return false; }
@@ -62,11 +61,6 @@ class Believer : public ClientProcess {
   }
   [[nodiscard]] bool BelievesInSession() const override { return true; }
   [[nodiscard]] const Counts& counts() const override { return counts_; }
-  void OnDialed(LinkId) override {}
-  void OnDialFailed(LinkId, bool) override {}
-  void OnAccepted(LinkId, bool) override {}
-  void OnBytes(LinkId, std::string) override {}
-  void OnLinkClosed(LinkId) override {}
 
  private:
   const Counts counts_{};

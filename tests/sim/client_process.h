@@ -17,10 +17,10 @@
 
 namespace lockd::sim {
 
-class ClientProcess : public Host {
+class ClientProcess {
  public:
+  virtual ~ClientProcess() = default;
   virtual void Start() = 0;
-  virtual void Crash() = 0;
   // Stops acquiring, releases all holds, and then closes the session.
   virtual void Finish() = 0;
   [[nodiscard]] virtual bool is_up() const = 0;

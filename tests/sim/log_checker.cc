@@ -286,6 +286,8 @@ void LogChecker::CheckOpens(const state::Batch& batch, const state::ApplyResult&
       opened_nonces_.insert(open->nonce);
     const auto* const both = std::get_if<state::OpenAndAcquire>(&command);
     if (both == nullptr || !AcquireIn(command, result.results[i])) continue;
+    // The retry of an HTTP request has the same nonce, and starts afresh.
+    if (both->open.owner_id.starts_with(Swarm::kHttpOwnerPrefix)) continue;
     LOCKD_CHECK(!opened_nonces_.contains(both->open.nonce),
                 "LateOpenTakesNoLock: ", state::Describe(command));
   }

@@ -87,7 +87,8 @@ client::SessionConfig SimClient::MakeConfig(int64_t ttl_ms, int64_t grace_ms) co
 void SimClient::OpenSession() {
   client::SessionConfig config =
       MakeConfig(options_.swarm.ttl_ms, random_.Chance(1, 2) ? options_.swarm.grace_ms : 0);
-  const bool is_cold = random_.Chance(1, 2);
+  // The seeds that limit unheard holds have too long a TTL for an open with an acquire.
+  const bool is_cold = random_.Chance(1, 2) && options_.swarm.http_callers == 0;
   if (is_cold) config.open_kind = client::OpenKind::kWithAcquire;
   StartMachine(std::move(config));
   Trace(absl::StrCat("opens session number ", session_));
@@ -531,6 +532,9 @@ void SimClient::OnSessionEnded() {
   LOCKD_CHECK(!absl::StartsWith(fsm_->end_message(), "the cluster refused a request"),
               "RequestsAreLawful: client ", options_.host, ": ", fsm_->end_message());
   options_.listener->OnSessionGivenUp(fsm_->session_id());
+  const bool has_timed_out = !fsm_->session_id().is_zero() && clock_.Now() >= lease_deadline_;
+  if (has_timed_out && !is_taken_over_ && options_.give_back)
+    options_.give_back(fsm_->session_id(), nonce_);
   if (is_finishing_) {
     is_finished_ = true;
     return;

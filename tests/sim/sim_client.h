@@ -8,8 +8,8 @@
 // others give back early what somebody waits for. In some runs two more tasks nest their locks: one
 // keeps its lock until the other has had another one, and gives way when that would never be.
 // In some runs one task caches its lock, and the others publish values on theirs.
-// When its session is lost the process opens another one. It crashes, is paused and starts again,
-// and now and then the next process goes on with the session of the last one.
+// When its session is lost the process gives it back and opens another one. It crashes, is paused
+// and starts again, and now and then the next process goes on with the session of the last one.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SIM_SIM_CLIENT_H_
@@ -36,7 +36,7 @@
 
 namespace lockd::sim {
 
-class SimClient : public ClientProcess {
+class SimClient : public ClientProcess, public Host {
  public:
   struct Options {
     HostId host;
@@ -49,12 +49,14 @@ class SimClient : public ClientProcess {
     Omissions omitted_operations;       // acquires of this run that are not made, for shrinking
     uint64_t* operations = nullptr;     // counts the acquires of the whole run
     std::function<void(const std::string&)> trace;  // may be empty
+    // Gives back a lost session in the background, as the library's driver does. May be empty.
+    std::function<void(SessionId, const std::string& nonce)> give_back{};
   };
 
   SimClient(Scheduler* scheduler, SimNetwork* network, FaultBook* faults, Options options);
 
   void Start() override;
-  void Crash() override;
+  void Crash();
   // The process writes its session down and ends; the next one that starts goes on with it. False:
   // it cannot do that now.
   bool WriteTicket();

@@ -233,6 +233,7 @@ void SimNetwork::SendStream(LinkId id, Link& link, int to, std::string bytes) {
   if (faults_->Strikes(Fault::kDelaySpike)) {
     arrival += static_cast<Time>(random_.Between(1, 500)) * kMillis;
   }
+  if (stream_delay) arrival += stream_delay(link.sides[1 - to].host, side.host);
   side.earliest = std::max(side.earliest, arrival);
   scheduler_->At(side.earliest, [this, id, to, bytes = std::move(bytes)]() mutable {
     Arrive(id, to, std::move(bytes));

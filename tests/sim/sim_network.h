@@ -93,6 +93,9 @@ class SimNetwork {
   // Hears of every stream that is established.
   std::function<void(HostId from, HostId to)> on_stream;
 
+  // Returns an extra delay for bytes that are sent on a stream. Other connections overtake them.
+  std::function<Time(HostId from, HostId to)> stream_delay;
+
   // From now on this host reaches no host but the balancer. Heal does not change that.
   void PutBehindBalancer(HostId host, HostId balancer) { balancer_of_[host] = balancer; }
   [[nodiscard]] bool IsBalancer(HostId host) const {

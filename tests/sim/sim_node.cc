@@ -218,6 +218,7 @@ void SimNode::Stop() {
   if (!is_up() || is_paused_) return;
   Trace("is told to stop");
   is_stopping_ = true;
+  for (const auto& [connection, guest] : guests_) guest->OnStop();
   node_->OnStop();
   InProcessAfter(2 * options_.swarm.election_ms_max * kMillis, [this] { Leave(); });
   RunTurn();
@@ -233,6 +234,8 @@ void SimNode::EndProcess(storage::MemFileSystem::Unsynced unsynced) {
   log_.Close();
   snapshots_.reset();
   connections_.clear();
+  for (const auto& [connection, guest] : guests_) guest->OnProcessEnded();
+  guests_.clear();
   probed_.clear();
   snapshot_jobs_.clear();
   snapshot_job_has_begun_ = false;
@@ -385,6 +388,11 @@ void SimNode::CarryOut(node::NodeActions actions) {
   for (storage::SnapshotJob& job : actions.snapshot_jobs) snapshot_jobs_.push_back(std::move(job));
   if (file_thread_was_idle) StartSnapshotSlice();
   for (node::ClientOutput& output : actions.clients) {
+    if (const auto guest = guests_.find(output.connection); guest != guests_.end()) {
+      guest->second->OnOutput(output.bytes);
+      if (output.close) guests_.erase(guest);
+      continue;
+    }
     const LinkId link(output.connection.value());
     network_->Send(link, options_.host, std::move(output.bytes));
     if (output.close) Drop(link);

@@ -107,7 +107,24 @@ class SimNode : public Host {
   // Somebody asks for a snapshot.
   void TakeSnapshot();
 
+  // Runs `action` after a delay, or when the pause of the process ends. Never in a later life.
+  void InProcessAfter(Time delay, std::function<void()> action);
+
+  // -- clients within the process, as in server/net/inner_client.h --
+  class Guest {
+   public:
+    virtual ~Guest() = default;
+    virtual void OnOutput(const std::string& frames) = 0;
+    virtual void OnStop() = 0;
+    virtual void OnProcessEnded() = 0;
+  };
+  // Call these only from InProcessAfter.
+  [[nodiscard]] node::ConnectionId ConnectGuest(std::shared_ptr<Guest> guest);
+  void SendAsGuest(node::ConnectionId connection, const FrameView& frame);
+  void CloseGuest(node::ConnectionId connection);
+
   // -- disk and clocks --
+  [[nodiscard]] const SimClock& clock() const { return clock_; }
   [[nodiscard]] DiskTiming& disk_timing() { return timing_; }
   // See SimLog::Arm. The process ends by the fault, and should be started again.
   void InjectInLog(Fault fault);
@@ -200,8 +217,6 @@ class SimNode : public Host {
 
   // Runs `action` in the process: now, or when its pause ends. Never in a later life.
   void InProcess(std::function<void()> action);
-  // The same after a delay.
-  void InProcessAfter(Time delay, std::function<void()> action);
   // The end of an orderly stop.
   void Leave();
   void EndProcess(storage::MemFileSystem::Unsynced unsynced);
@@ -289,8 +304,10 @@ class SimNode : public Host {
   SimLog log_{scheduler_, faults_, &random_, &timing_, LogListeners()};
   std::unique_ptr<storage::SnapshotStore> snapshots_;
   std::map<LinkId, Connection> connections_;
-  std::set<NodeId> probed_;                         // the peers whose probe has no result yet
-  std::deque<storage::SnapshotJob> snapshot_jobs_;  // the front one is under way
+  std::map<node::ConnectionId, std::shared_ptr<Guest>> guests_;
+  node::ConnectionId last_guest_{uint64_t{1} << 62};  // above all link ids
+  std::set<NodeId> probed_;                           // the peers whose probe has no result yet
+  std::deque<storage::SnapshotJob> snapshot_jobs_;    // the front one is under way
   bool snapshot_job_has_begun_ = false;
   std::set<uint64_t> failed_drafts_;
   bool snapshot_read_failed_ = false;

@@ -199,6 +199,23 @@ void SimNode::OnLinkClosed(LinkId link) {
   });
 }
 
+node::ConnectionId SimNode::ConnectGuest(std::shared_ptr<Guest> guest) {
+  if (is_stopping_) guest->OnStop();
+  guests_.emplace(++last_guest_, std::move(guest));
+  node_->OnClientConnected(last_guest_);
+  return last_guest_;
+}
+
+void SimNode::SendAsGuest(node::ConnectionId connection, const FrameView& frame) {
+  if (guests_.contains(connection)) node_->OnClientFrame(connection, frame);
+  ScheduleTurn();
+}
+
+void SimNode::CloseGuest(node::ConnectionId connection) {
+  if (guests_.erase(connection) > 0) node_->OnClientClosed(connection);
+  ScheduleTurn();
+}
+
 void SimNode::Drop(LinkId link) {
   network_->Close(link, options_.host);
   connections_.erase(link);

@@ -314,6 +314,7 @@ void SimSimpleClient::OnHello(const pb::ServerHello& hello) {
   if (is_cold_ && hello.cluster_id() != cluster_) return LoseSession("its cluster was replaced");
   cluster_ = hello.cluster_id();
   open_index_ = hello.open_index();
+  feature_level_ = hello.feature_level();
   if (session_.is_zero()) {
     SendOpen();
   } else {
@@ -416,6 +417,7 @@ void SimSimpleClient::SendRequest() {
     pb::CloseSessionRequest request;
     request.set_session_id(session_.value());
     if (is_cold_) request.set_nonce(nonce_);
+    request.set_is_cut_off(feature_level_ >= 6 && session_.value() % 4 == 0);
     Ask(Opcode::kCloseSession, request);
   }
 }

@@ -34,7 +34,7 @@
 
 namespace lockd::sim {
 
-class SimSimpleClient : public ClientProcess {
+class SimSimpleClient : public ClientProcess, public Host {
  public:
   struct Options {
     HostId host;
@@ -50,7 +50,7 @@ class SimSimpleClient : public ClientProcess {
   SimSimpleClient(Scheduler* scheduler, SimNetwork* network, FaultBook* faults, Options options);
 
   void Start() override;
-  void Crash() override;
+  void Crash();
   void Finish() override { is_finishing_ = true; }
 
   [[nodiscard]] bool is_up() const override { return is_up_; }
@@ -135,8 +135,9 @@ class SimSimpleClient : public ClientProcess {
   SessionId session_;     // zero: not open yet
   uint64_t cluster_ = 0;  // that of the session
   uint64_t sequence_ = 0;
-  uint64_t open_index_ = 0;  // of the last hello
-  uint64_t opens_ = 0;       // sent with this nonce
+  uint64_t open_index_ = 0;     // of the last hello
+  uint32_t feature_level_ = 0;  // likewise
+  uint64_t opens_ = 0;          // sent with this nonce
   bool is_cold_ = false;
   LocalTime safe_until_;
   int64_t confirm_ms_ = 0;  // 0 from the connection on whose attach confirms the session

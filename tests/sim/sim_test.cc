@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "tests/sim/failing_seed.h"
+#include "tests/sim/gone_callers.h"
 #include "tests/sim/lasting_fault.h"
 #include "tests/sim/single_faults.h"
 
@@ -34,6 +35,14 @@ TEST(Simulation, SlowNoSingleFaultCostsALock) {
 TEST(Simulation, SlowAFailoverCostsFewHandshakes) {
   for (uint64_t i = 0; i < 8; ++i)
     EXPECT_GT(RunSeed(SingleFaults::kFirstCountingSeed + i).grants, 100u) << i;
+}
+
+TEST(Simulation, SlowNoLockStaysWithACallerThatIsGone) {
+  SimReport sum;
+  for (uint64_t i = 0; i < 12; ++i) sum.Add(RunSeed(GoneCallers::kFirstSeed + i));
+  EXPECT_GT(sum.grants, 1'000u);
+  EXPECT_GT(sum.marks[static_cast<size_t>(Reach::kAbsentWaiterReturns)], 0u);
+  EXPECT_GT(sum.marks[static_cast<size_t>(Reach::kClientLossByOwnDeadline)], 0u);
 }
 
 // A fault that no run ever sees proves nothing.

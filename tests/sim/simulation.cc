@@ -15,6 +15,7 @@
 #include "tests/sim/client_checks.h"
 #include "tests/sim/convergence.h"
 #include "tests/sim/fault_injector.h"
+#include "tests/sim/gone_callers.h"
 #include "tests/sim/lasting_fault.h"
 #include "tests/sim/ledgers.h"
 #include "tests/sim/log_checker.h"
@@ -38,6 +39,7 @@ constexpr Time kFormationTime = 10 * kSeconds;
 constexpr Time kClocksMinute = 61 * kSeconds;
 
 Swarm SwarmOfSeed(Random* random, uint64_t seed) {
+  if (seed >= GoneCallers::kFirstSeed) return GoneCallers::SwarmOf(seed);
   if (seed >= SingleFaults::kFirstSeed) return SingleFaults::SwarmOf(seed);
   return seed >= LastingFault::kFirstSeed ? LastingFault::SwarmOf(seed) : Swarm::Draw(random, seed);
 }
@@ -52,6 +54,9 @@ class Simulation {
   void BuildNodes();
   void BuildClients();
   void BuildWatcher();
+  void BuildHttpCallers();
+  // Repeats the request until the session has ended.
+  void GiveBack(SessionId lost, const std::string& nonce);
   [[nodiscard]] HostId BalancerHost() const;
   void RunUntil(Time deadline);
   // Runs until `done` says so; a bug if it does not by `deadline`.
@@ -93,7 +98,8 @@ class Simulation {
   std::vector<std::unique_ptr<SimNode>> nodes_;
   std::vector<std::unique_ptr<SimClient>> clients_;
   std::vector<std::unique_ptr<SimSimpleClient>> simple_clients_;
-  std::vector<ClientProcess*> all_clients_;  // both kinds
+  std::vector<std::unique_ptr<SimHttpCaller>> http_callers_;
+  std::vector<ClientProcess*> all_clients_;  // all three kinds
   std::unique_ptr<Stranger> stranger_;
   std::unique_ptr<SimReader> reader_;
   std::unique_ptr<SimWatcher> watcher_;  // null: this run has none
@@ -102,6 +108,7 @@ class Simulation {
   std::unique_ptr<FaultInjector> injector_;
   ClientChecks client_checks_;
   HoldLedger holds_;
+  CallerLedger callers_;
   // One of each era, the present one last.
   std::vector<std::unique_ptr<Ledgers>> ledgers_;
   std::vector<std::unique_ptr<LogChecker>> logs_;
@@ -174,6 +181,7 @@ Simulation::Simulation(const SimOptions& options)
   for (const auto& client : simple_clients_) all_clients_.push_back(client.get());
   if (swarm_.caches_and_elects) BuildWatcher();
   balancer_.emplace(&network_, BalancerHost(), nodes_.size());
+  BuildHttpCallers();
   injector_ = std::make_unique<FaultInjector>(
       FaultInjector::World{
           &scheduler_, &network_, &faults_, &nodes_, &clients_, &simple_clients_, stranger_.get(),
@@ -271,9 +279,33 @@ void Simulation::BuildClients() {
     client.omitted_operations = options_.omit_operations;
     client.operations = &operations_;
     client.trace = Tracer();
+    client.give_back = [this](SessionId lost, const std::string& nonce) { GiveBack(lost, nonce); };
     clients_.push_back(
         std::make_unique<SimClient>(&scheduler_, &network_, &faults_, std::move(client)));
     all_clients_.push_back(clients_.back().get());
+  }
+}
+
+void Simulation::GiveBack(SessionId lost, const std::string& nonce) {
+  if (feature_level_ < 6 || !log().reference().SessionIsLive(lost)) return;
+  for (const auto& node : nodes_) {
+    if (node->is_up() && node->node().is_serving()) stranger_->GiveBack(node->host(), lost, nonce);
+  }
+  scheduler_.After(500 * kMillis, [this, lost, nonce] { GiveBack(lost, nonce); });
+}
+
+// They do not use the network, so they share a host that it knows.
+void Simulation::BuildHttpCallers() {
+  for (uint64_t i = 1; i <= swarm_.http_callers; ++i) {
+    const SimHttpCaller::Options caller{.host = stranger_->host(),
+                                        .number = i,
+                                        .seed = random_.Next(),
+                                        .nodes = &nodes_,
+                                        .listener = &client_checks_,
+                                        .ledger = &callers_,
+                                        .trace = Tracer()};
+    http_callers_.push_back(std::make_unique<SimHttpCaller>(&scheduler_, caller));
+    all_clients_.push_back(http_callers_.back().get());
   }
 }
 
@@ -312,8 +344,10 @@ SimReport Simulation::Run() {
     RunWithFaults();
   } else if (options_.seed < SingleFaults::kFirstSeed) {
     lasting_fault_.emplace(Parts(), options_.seed).Demand();
-  } else {
+  } else if (options_.seed < GoneCallers::kFirstSeed) {
     SingleFaults(Parts(), options_.seed).Demand();
+  } else {
+    GoneCallers(Parts(), http_callers_, *stranger_, callers_).Demand();
   }
   injector_->Stop();
   faults_.set_on(false);

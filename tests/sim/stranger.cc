@@ -101,6 +101,14 @@ void Stranger::ReportDeath(HostId node, SessionId session, const std::string& no
   Ask(node, Opcode::kAbandonSession, request);
 }
 
+void Stranger::GiveBack(HostId node, SessionId lost, const std::string& nonce) {
+  pb::AbandonSessionRequest request;
+  request.set_session_id(lost.value());
+  request.set_nonce(nonce);
+  request.set_is_lost(true);
+  Ask(node, Opcode::kAbandonSession, request);
+}
+
 void Stranger::Ask(HostId node, Opcode opcode, const google::protobuf::MessageLite& request) {
   const auto header = [](Opcode kind, uint32_t request_id) -> FrameHeader {
     return {.opcode = kind, .flags = 0, .group = {}, .request_id = request_id};

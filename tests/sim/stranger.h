@@ -40,6 +40,8 @@ class Stranger : public Host {
   void AskToRaiseFeatureLevel(HostId node);
   // What the guard of a killed lockctl sends.
   void ReportDeath(HostId node, SessionId session, const std::string& nonce);
+  // What a client sends when its program has dropped all holds of a lost session.
+  void GiveBack(HostId node, SessionId lost, const std::string& nonce);
 
   [[nodiscard]] HostId host() const { return host_; }
 

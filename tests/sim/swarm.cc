@@ -267,6 +267,7 @@ void Swarm::DrawRoutes(uint64_t seed) {
 }
 
 Time Swarm::LongestSession() const {
+  if (http_callers > 0) return (kLongLeaseMs * 101 / 100 + kLeaseAtLeastMs) * kMillis;
   return std::max(ttl_ms * 101 / 100 + grace_ms, simple_ttl_ms * 101 / 100) * kMillis;
 }
 

@@ -167,6 +167,12 @@ struct Swarm {
   int64_t simple_ttl_ms = 0;
   int64_t simple_confirm_ms = 0;  // if not 0, they confirm a session only after its first grant
 
+  // Only the seeds of gone_callers.h have HTTP callers.
+  size_t http_callers = 0;
+  static constexpr char kHttpOwnerPrefix[] = "http-";
+  static constexpr int64_t kLongLeaseMs = 50'000;  // outlasts the faults of a round
+  static constexpr int64_t kLeaseAtLeastMs = 25'000;
+
   bool has_lock_kinds = false;  // some ask for other modes, permits, and several locks at once
   // They convert what they hold, and want to know who waits for it.
   bool converts_holds = false;

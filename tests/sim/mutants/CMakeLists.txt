@@ -19,7 +19,7 @@ add_custom_command(OUTPUT ${mutated} VERBATIM
 
 set(mutated_batches ${CMAKE_CURRENT_BINARY_DIR}/mutated/table.cc)
 set(elsewhere ${originals})
-foreach(library lockd_raft lockd_storage lockd_state lockd_node lockd_session_fsm lockd_client lockd_testing lockd_view)
+foreach(library lockd_raft lockd_storage lockd_state lockd_node lockd_session_fsm lockd_client lockd_testing lockd_view lockd_api_leases)
   # The same batches as in the library, with the copies in the place of the originals.
   get_target_property(sources ${library} LOCKD_SOURCES)
   list(REMOVE_ITEM elsewhere ${sources})
