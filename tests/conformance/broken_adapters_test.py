@@ -27,6 +27,7 @@ CASES = [
     ("HidesJeopardy", "jeopardy_precedes_loss", Rule.WARNING),
     ("TakesJeopardyForLoss", "jeopardy_passes", Rule.FALSE_LOSS),
     ("LogsNothing", "loss_is_logged", Rule.WARNING),
+    ("GivesBackEarly", "lost_session_is_given_back", Rule.EARLY),
     ("CampaignsOnce", "candidate_stays", Rule.GAVE_UP),
     ("IgnoresOptions", "lock_delay", Rule.EARLY),
     ("TakesOutageForBusy", "failures_differ", Rule.WRONG_RESULT),
@@ -60,7 +61,7 @@ def run_suite(*arguments: str) -> subprocess.CompletedProcess[str]:
 class BrokenAdaptersTest(unittest.TestCase):
     def test_each_fault_is_caught_by_its_scenario(self) -> None:
         from broken import FAULTS
-        faults = set(FAULTS) - {"ReportsLossLate", "ShortensTtl", "WatchesHost"}  # random_faults_test.py has those.
+        faults = set(FAULTS) - {"KeepsHiddenHold", "ReportsLossLate", "ShortensTtl", "WatchesHost"}  # random_faults_test.py has those.
         self.assertCountEqual({fault for fault, _, _ in CASES}, faults)
         commands = {fault: [sys.executable, str(FOLDER / "adapters/broken.py"), fault] for fault in faults}
         suite = Suite(self, commands | {"python": [sys.executable, str(FOLDER / "adapters/python_blocking.py")]})

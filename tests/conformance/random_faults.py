@@ -1,8 +1,8 @@
 #!/usr/bin/python3 -B
 """Holders and waiters with default settings work on a cluster, whose set-up and faults a seed draws.
 
-The test fails if holds overlap, a token does not increase, a worker does not recover, or a lock is lost needlessly.
-It needs root, nft and HAProxy. docs/internals/conformance.md explains it.
+The test fails if holds overlap, a token does not increase, a worker does not recover, a lock is lost needlessly, or a
+lock stays without a holder. It needs root, nft and HAProxy. docs/internals/conformance.md explains it.
 
 The exit status is 0 if it has passed, 1 if not, and 2 for a usage error.
 """
@@ -32,7 +32,7 @@ _ATTEMPTS = 3
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seed", type=int, default=random.randrange(10**9), help="default: a random one")
-    parser.add_argument("--episodes", type=int, default=14, metavar="N", help="each takes about 17 s (default: 14)")
+    parser.add_argument("--episodes", type=int, default=14, metavar="N", help="each takes about 20 s (default: 14)")
     parser.add_argument("--each", type=int, metavar="N",
                         help="instead of random episodes, cause each failure that holders must survive N times, alone")
     parser.add_argument("--failure", default="", metavar="TEXT", help="with --each: only those whose name has this text")
@@ -126,6 +126,8 @@ def main() -> int:
                     break
             else:
                 inconclusive += 1
+            if not arguments.each:
+                trial.kill_waiter(random.Random(f"waiter {arguments.seed} {number}").randrange(10**9))
             for worker in trial.cyclers if arguments.pauses else ():
                 pauses[worker.route][str(episode.failure)][worker.interface].append(worker.longest_call(outcome.struck_at))
     except Violation as violation:

@@ -100,6 +100,7 @@ class BrokenClients(unittest.TestCase):
         silence = ("--each=1", "--failure=silence of the cluster", "--route=direct")
         cases = [("GrantsLocally", silence, "FAILED: overlap"),
                  ("ReusesToken", silence, "FAILED: token"),
+                 ("KeepsHiddenHold", silence, "FAILED: leftover: .*billing/hidden/"),
                  ("ShortensTtl", silence, r"FAILED: .*subject \(direct\)"),
                  ("TakesOnePermit", (*silence, "--route=balancer", "--route=relay"), "FAILED: overlap"),
                  ("WatchesHost", (*silence, "--clock-steps"), r"clock step .*FAILED: hidden loss"),

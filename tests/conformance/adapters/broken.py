@@ -22,6 +22,7 @@ from typing import Any
 from unittest import mock
 
 import lockd
+from lockd.core.operations import GiveBack
 from lockd.lock_pb2 import ServerHello
 from python_blocking import serve
 
@@ -363,6 +364,22 @@ class ReleasesAllAtExit(Client):
                                          "--endpoints", self.options["endpoints"], arguments["name"]],
                         capture_output=True)
         return self.real.lock(**arguments)
+
+
+class GivesBackEarly(Client):
+    """Gives a lost session back when the first of its holds is released."""
+
+    def __init__(self, **options: Any) -> None:
+        mock.patch("lockd.core.session.GiveBack", lambda session, nonce, holds: GiveBack(session, nonce, 1)).start()
+        super().__init__(**options)
+
+
+class KeepsHiddenHold(Client):
+    """Also holds a lock that its caller never hears of."""
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self._hidden = self.real.lock(f"billing/hidden/{options['owner']}")
 
 
 class Crashes(Client):

@@ -106,6 +106,7 @@ class Hosts(Cluster):
         if setup.tls:
             (self.folder / "policy.toml").write_text(_POLICY)
             self.ask("policy", "set", "policy.toml")
+            self._http_tls = self.tls("admin")
         scope.enterContext(_dropping(*(f"meta skgid {_OUTSIDE_GROUP} {_to(*self._ports(node))}" for node in self._all)))
 
     def prepare(self) -> None:

@@ -9,7 +9,9 @@ import unittest
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
+import lockd
 import nodes
 from http_proxies import TcpBalancer
 
@@ -30,6 +32,7 @@ _CONTENDER_MODES = (("exclusive", 0), ("shared", 0), ("shared", 0), ("permits", 
 _LEASE_HOLDERS_MAX = 2  # on each route, because each renewal of a lease file costs a process and its handshakes
 _STARTING_MAX = 8  # holders without a lock, so that a slow machine gets time for their handshakes
 _FILLINGS_MAX = 6
+_KILLED_TTL = 600  # so that no expiry removes a killed waiter
 _SURPLUS = 8  # waiters beyond the connection limit
 
 
@@ -95,6 +98,7 @@ class Trial:
         self._setup = setup
         self._holder_count = holders
         self._ttl = ttl
+        self._timeout = TIMEOUT * ttl / DEFAULT_TTL
         self._connections_max = len(commands) * len(routes) * (holders + 2) + 8  # a little more than the workers need
         limit = [f"--client-connections-max={self._connections_max}"] * setup.connection_limit
         self.cluster = cluster = Hosts(scope, *limit, setup=setup, has_slow_disks=True)
@@ -102,6 +106,7 @@ class Trial:
         self.history = History()
         self._holders: list[Worker] = []
         self.cyclers: list[Worker] = []
+        self._owners: dict[str, tuple[Worker, float]] = {}  # by client id, with the time that an unknown hold may last
         self._monitor = StallMonitor(scope, cluster.folder)
         self._judged = 0  # losses
         self._proxies = [start_proxy(scope, endpoint, 0) for endpoint in cluster.endpoints]
@@ -167,6 +172,7 @@ class Trial:
             with self._inject(*faults[-1]):
                 time.sleep(episode.failure.seconds)
             sleep_until(struck_at + LONG + self._ttl - DEFAULT_TTL)
+        self._await_known_holds()
         self._await_recovery()
         if routes := excused_routes(faults, self._setup.nodes):
             time.sleep(self._ttl / 2)  # A holder that has missed renewals has either caught up by then, or lost its lock.
@@ -178,6 +184,32 @@ class Trial:
                        *([loss for loss in losses if judge(loss, routes, stalls, self._ttl) == verdict]
                          for verdict in ("needless", "excused", "doubtful")))
 
+    def kill_waiter(self, draw: int) -> None:
+        """Kills a new waiter, whose interface and route `draw` selects. Raises Violation if it still gets the lock."""
+        model, route = self._users[draw % len(self._users)]
+        cluster, name = self.cluster, f"{PREFIX}killed/{draw}"
+        term = cluster.metric(cluster.leader(), "term")
+
+        def queue() -> list[dict[str, Any]]:
+            return list(cluster.explain(name)["queue"])
+
+        tls = cluster.tls(PRINCIPAL) if self._setup.tls else None
+        with lockd.Client(cluster.endpoints, ttl=_KILLED_TTL, timeout=TIMEOUT, tls=tls) as blocker:
+            with blocker.lock(name, wait=self._timeout):
+                victim = Adapter(model.name, model.command)
+                try:
+                    waiter = self._client(victim, route, Oracle(), _KILLED_TTL).request(Lock((name,)), _KILLED_TTL)
+                    if not poll(queue, self._timeout):
+                        raise Violation(Rule.LATE, f"{waiter} ({route}) did not join the queue within {self._timeout} s")
+                finally:
+                    victim.stop()
+                poll(lambda: all(entry.get("is_absent") for entry in queue()), self._timeout)
+            try:
+                blocker.lock(name, wait=0).release()
+            except lockd.TimedOut:
+                if cluster.metric(cluster.leader(), "term") == term:  # A new leader may never have seen the connection.
+                    raise Violation(Rule.LEFTOVER, f"{waiter} ({route}) was granted after its process had been killed") from None
+
     def save_logs(self, folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)
         for node in self.cluster.nodes:
@@ -186,15 +218,21 @@ class Trial:
         for (name, is_outside), adapter in self._adapters.items():
             (folder / f"{name}{'-outside' * is_outside}.log").write_text("".join(line + "\n" for line in adapter.log))
 
-    def _start(self, adapter: Adapter, route: str, oracle: Oracle, lock: Lock, seconds: float | None) -> Worker:
+    def _client(self, adapter: Adapter, route: str, oracle: Oracle, ttl: int) -> Client:
         endpoints = self._endpoints.get(route, [self.cluster.named(self._balancer.address)])
+        return Client(adapter, oracle, endpoints, ttl, 3 * ttl, self.cluster.identity(PRINCIPAL), 0)
+
+    def _start(self, adapter: Adapter, route: str, oracle: Oracle, lock: Lock, seconds: float | None) -> Worker:
         ttl = 0 if self._ttl == DEFAULT_TTL else self._ttl
         if self._setup.names and "renewal" in adapter.unsupported:
             ttl = self._ttl + 20  # Its caller remembers no addresses, so a lease must outlast the fault of the resolver.
-        client = Client(adapter, oracle, endpoints, ttl, 3 * ttl, self.cluster.identity(PRINCIPAL), 0)
+        client = self._client(adapter, route, oracle, ttl)
         # Without --wait, a new lockctl gives up if it cannot reach the cluster for 5 s, which these set-ups cause.
         wait = 86400 if self._setup.names or self._setup.connection_limit or self._setup.round_trip else None
-        return Worker(self.history, client, route, lock, seconds, wait)
+        worker = Worker(self.history, client, route, lock, seconds, wait)
+        # A lockctl that has exited can cost its whole TTL, unlike an HTTP caller. A delayed renewal restarts the time once.
+        self._owners[client.id] = worker, 2 * (self._ttl if adapter.speaks_http else ttl or DEFAULT_TTL)
+        return worker
 
     def _choose_victims(self, *faults: Fault) -> list[list[int]]:
         found = poll(lambda: [leader] if (leader := self.cluster.majority_leader()) is not None else None)
@@ -260,6 +298,26 @@ class Trial:
         else:
             raise RuntimeError(f"the waiters have not filled the connection limit{crowd.log_tail()}")
 
+    def _await_known_holds(self) -> None:
+        """Waits until each hold that its worker has not heard of, or has dropped, has reached the worker or has ended."""
+        def unknown_holds() -> set[tuple[str, str, int]]:
+            holds = {(name, hold["owner_id"], int(hold["token"])) for name, hold in self.cluster.holds()}
+            return {(name, owner, token) for name, owner, token in holds
+                    if owner in self._owners and self._owners[owner][0].token != token}
+
+        self.cluster.leader()
+        unknown, since = unknown_holds(), time.monotonic()
+        while unknown and not self.history.violations:
+            time.sleep(1)
+            now = time.monotonic()
+            age = now - since - _overlap(self._monitor.stalls, since, now) - self.cluster.longest_outage(since)
+            unknown &= unknown_holds()
+            for name, owner, token in unknown:
+                worker, allowed = self._owners[owner]
+                if age > allowed:
+                    raise Violation(Rule.LEFTOVER, f"{now - since:.0f} s after the repair, {name} is held with token {token} "
+                                                   f"for {worker}, which has dropped that hold or never heard of it")
+
     def _await_recovery(self) -> None:
         """Waits until all nodes follow one leader, every holder has its lock, and every cycler has had a turn."""
         turns = [worker.turns for worker in self.cyclers]
@@ -271,6 +329,5 @@ class Trial:
                     + [worker for worker, before in zip(self.cyclers, turns) if worker.turns == before])
 
         self.cluster.leader()
-        timeout = TIMEOUT * self._ttl / DEFAULT_TTL
-        if not poll(lambda: not stuck(), timeout) and (workers := stuck()):
-            raise Violation(Rule.LATE, f"{timeout} s after the repair, no lock for {', '.join(map(str, workers))}")
+        if not poll(lambda: not stuck(), self._timeout) and (workers := stuck()):
+            raise Violation(Rule.LATE, f"{self._timeout} s after the repair, no lock for {', '.join(map(str, workers))}")

@@ -51,6 +51,7 @@ class Worker:
         self.interface = client.adapter.name
         self.route = route
         self.hold: Request | None = None
+        self.token = 0  # from the grant until the worker starts to release it, even if it is lost
         self.turns = 0
         self._calls: list[tuple[float, float]] = []  # the start and the end of each acquire and release
         self._history = history
@@ -82,6 +83,7 @@ class Worker:
             time.sleep(1)
             return
         self._calls.append((request.started, request.started + request.duration))
+        self.token = request.token
         request.expect_granted()
         self._history.record_grant(request, earlier_token)
         self.hold = request
@@ -92,6 +94,7 @@ class Worker:
         # A job that ignores the signal to stop keeps running, and must still end before the next grant.
         if is_lost := is_stopped and request.is_lost_within(_STOP_TIME * (self._client.ttl or DEFAULT_TTL)):
             request.expect_lost()
+        self.token = 0
         started = time.monotonic()
         try:
             request.release(is_lost)
