@@ -444,8 +444,7 @@ def _perform_in_all_drivers(make: Callable[[], Operation]) -> None:
 def _disown_drivers() -> None:
     for driver in _DRIVERS:
         driver._process = 0  # After the parent's exit, a descendant can get its process id.
-        if driver._config.grace:  # It starts only when all copies of the connection are closed.
-            driver._network.close_inherited()
+        driver._network.close_inherited()  # The cluster notices the parent's death only when all copies are closed.
 
 
 exits.after_exit_handlers(lambda: _end_process(_Exit))

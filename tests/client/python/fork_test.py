@@ -112,6 +112,27 @@ class ForkTest(unittest.TestCase):
         multiprocessing.get_context("fork").Process(target=parent).start()
         self.assertTrue(eventually(lambda: self.client.get("crashed").previous == "disconnected"))
 
+    def test_a_child_does_not_keep_the_waiter_of_its_dead_parent_present(self):
+        def parent():
+            client = lockd.Client(shared_cluster().endpoints, ttl=3600)
+            client.get("awaited")
+            if os.fork() == 0:
+                os.close(writer)
+                os.read(reader, 1)
+                os._exit(0)
+            with client.lock("awaited"):
+                pass
+
+        reader, writer = os.pipe()
+        for descriptor in (reader, writer):
+            self.addCleanup(os.close, descriptor)
+        with self.client.lock("awaited"):
+            process = multiprocessing.get_context("fork").Process(target=parent)
+            process.start()
+            self.assertTrue(eventually(lambda: self.client.get("awaited").waiters == 1))
+            process.kill()
+            self.assertTrue(eventually(lambda: "absent" in shared_cluster().ask("explain", "awaited")))
+
     def test_a_closed_client_stays_closed(self):
         def is_closed():
             self.assertRaisesRegex(lockd.Unavailable, "closed", self.client.lock, "a")
