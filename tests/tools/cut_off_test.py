@@ -23,6 +23,12 @@ class CutOffTest(LockctlTest):
             self.crash(number, "--lock-delay=1m")
             self.assertEqual([self.previous(), self.previous()], ["unknown", "released"])
 
+    def test_the_shell_that_lockctl_adds_does_not_hide_a_signal(self) -> None:
+        line = "cd . && sh -c 'kill -9 $$'; exit"
+        for command, previous in (("-c", line), "unknown"), (("--", line), "unknown"), (("--", "sh", "-c", "exit 137"), "released"):
+            self.start("lock", "a", *STEADY, *command).exits(137)
+            self.assertEqual(self.previous(), previous)
+
     def test_a_command_that_exits_has_released(self) -> None:
         self.start("lock", "a", *STEADY, "--", "false").exits(1)
         job = self.start("lock", "a", *STEADY, *JOB).expect("previous=released")

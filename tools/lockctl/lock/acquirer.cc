@@ -24,7 +24,7 @@ constexpr milliseconds kRetryPauseMin{100};
 constexpr milliseconds kRetryPauseMax{2'000};
 constexpr milliseconds kHealthPollInterval{20};
 // Until `lockctl acquire` has written its file, its death blocks the lock for only this long.
-constexpr milliseconds kConfirmWithin{10'000};
+constexpr milliseconds kConfirmWithin{kUnheardHoldMsMax};
 
 int OpenFailureExitStatus(const absl::Status& status, const LockArguments& lock) {
   if (absl::IsPermissionDenied(status)) return kExitRefused;

@@ -292,7 +292,12 @@ void LockRun::OnCommandEnded(const Supervisor::Outcome& outcome) {
   const Child::End& end = outcome.end;
   interrupt_.OnCommandEnded(end.killed_by, outcome.had_terminal);
   if (outcome.has_survivors) internal::NeverGiveBack(hold_.lock);
-  const bool is_cut_off = end.killed_by != 0 || outcome.loss != Supervisor::Loss::kNone;
+  // A shell exits with 128+N if a signal has killed its last command. After a signal to the whole
+  // group, that status may instead come from a handler.
+  const bool is_killed_in_shell = lock_.has_own_shell && !end.was_interrupted &&
+                                  end.exit_status > 128 && end.exit_status < 128 + NSIG;
+  const bool is_cut_off =
+      end.killed_by != 0 || is_killed_in_shell || outcome.loss != Supervisor::Loss::kNone;
   const Releaser::Mode mode = end.exec_error != 0 ? Releaser::Mode::kUnused
                               : is_cut_off        ? Releaser::Mode::kCutOff
                                                   : Releaser::Mode::kRelease;
