@@ -94,7 +94,6 @@
   MARK(kSessionAbandoned, "session_abandoned")                                     \
   MARK(kWaiterBecomesAbsent, "waiter_becomes_absent")                              \
   MARK(kAbsentWaiterReturns, "absent_waiter_returns")                              \
-  MARK(kUnheardHoldEnds, "unheard_hold_ends")                                      \
   MARK(kSessionTakenOver, "session_taken_over")                                    \
   /* server/node */                                                                \
   MARK(kSuppressedTimeAfterStall, "suppressed_time_after_stall")                   \

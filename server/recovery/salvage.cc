@@ -82,7 +82,7 @@ absl::Status ApplyLog(storage::LogStore& log, raft::Index applied, state::LockDa
         log.Read({.id = 0, .first = applied + 1, .last = log.last_index(), .bytes_max = kBytesMax});
     if (!entries.ok()) return entries.status();
     for (const raft::Entry& entry : *entries) {
-      (void)node::ApplyEntry(entry, &database);
+      (void)database.Apply(entry.time, node::StatePayload(entry));
     }
     applied = entries->back().index;
   }

@@ -187,7 +187,6 @@ struct CommandFields {
       io.Number(c.session);
       io.Number(c.epoch);
       if constexpr (std::is_same_v<C, CloseSession>) CloseSessionTail(io, c);
-      if constexpr (std::is_same_v<C, MarkAbsent>) io.Number(c.heard_through);
     } else if constexpr (std::is_same_v<C, Acquire>) {
       MutationFields(io, c.mutation);
       io.Bytes(c.name);

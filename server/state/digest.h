@@ -55,7 +55,6 @@ enum class DigestTag : uint64_t {
   kStagedPolicy,
   // Since feature level 5.
   kUnansweredOpens,  // only if there was one
-  kTermStart,        // from feature level 6 on
 };
 
 class Hasher {

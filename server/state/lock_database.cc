@@ -498,9 +498,9 @@ bool LockDatabase::HasBacklog() const {
 
 void LockDatabase::BeginSnapshot() {
   LOCKD_CHECK(snapshot_ == nullptr && !is_applying(), "a snapshot begins at a wrong moment");
-  const ClusterRecord cluster{tables_.time,   tables_.wall_time,        last_number(),
-                              cluster_id(),   feature_level(),          settings(),
-                              last_node_id(), tables_.unanswered_opens, tables_.term_start};
+  const ClusterRecord cluster{tables_.time,   tables_.wall_time,       last_number(),
+                              cluster_id(),   feature_level(),         settings(),
+                              last_node_id(), tables_.unanswered_opens};
   snapshot_ = std::make_unique<SnapshotWriter>(
       cluster, tables_.cluster, digest(), &tables_.sessions, &tables_.hold_ends, &tables_.locks);
   tables_.set_snapshot(snapshot_.get());

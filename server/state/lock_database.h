@@ -63,10 +63,6 @@ class LockDatabase {
   // time). Ends the process on a payload that this build does not understand: it must not be
   // skipped, and a newer build can go on from the same log.
   ApplyResult Apply(ClusterTime time, absl::string_view payload);
-  // Call this before applying the no-op with which a leader begins its term.
-  void BeginTerm() {
-    if (feature_level() >= 6) tables_.term_start = tables_.NextNumber();
-  }
 
   // From the next entry on, ApplyResult::changes tells what has happened to locks; or does not.
   void set_records_changes(bool records) { records_changes_ = records; }

@@ -215,7 +215,6 @@ struct AbandonSession {
 struct MarkAbsent {
   SessionId session;
   ConnectionEpoch epoch;
-  uint64_t heard_through = 0;  // No higher token was sent on the connection. 0 if unknown.
 };
 
 // The head of what takes effect exactly once.

@@ -75,8 +75,7 @@ void LogChecker::Replay(raft::Index index, state::LockDatabase* state,
     if (committed.entry.index > index) break;
     const absl::string_view payload = node::StatePayload(committed.entry);
     const std::optional<state::Batch> batch = BatchOf(payload);
-    (void)node::ApplyEntry(committed.entry, state);
-    if (committed.entry.kind == raft::EntryKind::kNoop) oracle->BeginTerm();
+    (void)state->Apply(committed.entry.time, payload);
     (void)oracle->Apply(committed.entry.time, batch.has_value() ? &*batch : nullptr);
   }
 }
@@ -223,7 +222,7 @@ void LogChecker::CheckCommits(const SimNode& node, Replica& replica) {
 void LogChecker::Append(const raft::Entry& entry, raft::Term term) {
   const absl::string_view payload = node::StatePayload(entry);
   const std::optional<state::Batch> batch = BatchOf(payload);
-  const state::ApplyResult result = node::ApplyEntry(entry, &*reference_);
+  const state::ApplyResult result = reference_->Apply(entry.time, payload);
   committed_.push_back({entry, term, reference_->digest()});
   listeners_.on_committed(entry);
   const std::string broken = state::FirstBrokenInvariant(*reference_);
@@ -243,7 +242,6 @@ void LogChecker::Append(const raft::Entry& entry, raft::Term term) {
 // The two were written independently, and only one of them is fast.
 void LogChecker::CheckOracle(const raft::Entry& entry, const state::Batch* batch,
                              const state::ApplyResult& result) {
-  if (entry.kind == raft::EntryKind::kNoop) oracle_.BeginTerm();
   const state::ApplyResult expected = oracle_.Apply(entry.time, batch);
   bool alike = std::equal(expected.events.begin(), expected.events.end(), result.events.begin(),
                           result.events.end(), AreAlike) &&

@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "protocol/base/check.h"
-#include "server/node/peers/configurations.h"
 #include "server/state/command.h"
 
 namespace lockd::sim {
@@ -204,7 +203,7 @@ void LongTimeWorld::Append(const raft::Entry& entry) {
   const int64_t now_ms = scheduler_.now() / kMillis;
   LOCKD_CHECK(grown_ms <= now_ms + now_ms / kDriftDivisor + 2, "ClusterTimeBounded: entry ",
               entry.index, " is ", grown_ms, " ms after the start, after ", now_ms, " ms");
-  const state::ApplyResult result = node::ApplyEntry(entry, &reference_);
+  const state::ApplyResult result = reference_.Apply(entry.time, entry.payload);
   committed_.push_back({entry.term, reference_.digest()});
   CheckResults(entry, result);
   if (committed_.size() % kStateCheckEveryEntries == 0) reference_.CheckInvariants();

@@ -200,10 +200,7 @@ Command CommandStream::SomeCommand() {
   if (OneIn(feature_level_ > 1 ? 12 : 100)) return UnlockCommand();
   Client& client = SomeClient();
   if (OneIn(feature_level_ >= 6 ? 10 : 400)) {
-    if (OneIn(3)) {
-      const uint64_t heard = feature_level_ >= 6 ? client.session.value() + choose_(20) : 0;
-      return MarkAbsent{client.session, SomeEpoch(client), heard};
-    }
+    if (OneIn(3)) return MarkAbsent{client.session, SomeEpoch(client)};
     return AttachSession{client.session, client.nonce};
   }
   if (!client.sent.empty() && OneIn(6)) {

@@ -209,8 +209,7 @@ std::string Text(const CloseSession& c) {
                 c.is_cut_off ? " cut off" : "");
 }
 std::string Text(const MarkAbsent& c) {
-  return StrCat("mark-absent s", c.session.value(), "/", c.epoch.value(), " heard ",
-                c.heard_through);
+  return StrCat("mark-absent s", c.session.value(), "/", c.epoch.value());
 }
 std::string Text(const EndSession& c) {
   return StrCat("end-session s", c.session.value(), c.is_now ? " now" : "");

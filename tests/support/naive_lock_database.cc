@@ -202,8 +202,6 @@ void NaiveLockDatabase::BeginEnd(Session& session, SessionEndReason reason, Clus
 
 void NaiveLockDatabase::ContinueEnd(Session& session, uint64_t& budget) {
   const SessionId id = session.id;
-  uint64_t heard_through = session.detached_at.value_or(UINT64_MAX);
-  if (session.heard_through != 0) heard_through = std::min(heard_through, session.heard_through);
   for (const Sequence acquire : AcquiresOf(id)) {
     if (budget == 0) break;
     if (FindRequest(id, acquire) == nullptr) continue;  // a conversion that went with its hold
@@ -211,9 +209,6 @@ void NaiveLockDatabase::ContinueEnd(Session& session, uint64_t& budget) {
     Spend(budget, request.taken.size() + (request.waits() ? 1 : 0));
     if (request.waits()) {
       Remove(request);
-    } else if (request.first_token.value() > heard_through &&
-               session.end_reason != SessionEndReason::kRefounded) {
-      EndHold(request, HoldEnd::kReleased, /*is_unused=*/true);
     } else {
       EndHold(request, EndOfHolds(session.end_reason),
               session.end_reason == SessionEndReason::kGivenBack);
@@ -322,15 +317,7 @@ CommandResult NaiveLockDatabase::Do(const TakeOverSession& command) {
   return Gives(Attach(*session));
 }
 
-void NaiveLockDatabase::BeginTerm() {
-  if (feature_level_ < 6) return;
-  ++counter_;
-  for (auto& [id, session] : sessions_) session.detached_at = counter_;
-}
-
 SessionResult NaiveLockDatabase::Attach(Session& session) {
-  session.detached_at.reset();
-  session.heard_through = 0;
   ++session.epoch;
   Renew(session);
   session.grace_deadline.reset();

@@ -30,7 +30,6 @@ class NaiveLockDatabase {
  public:
   // `batch` is null for a no-op entry, which only moves time.
   ApplyResult Apply(ClusterTime time, const Batch* batch);
-  void BeginTerm();
 
   // Makes of it what a cluster that is restored begins with.
   void PrepareRefounding();
@@ -80,9 +79,6 @@ class NaiveLockDatabase {
     ClusterTime kept_until;
     bool end_is_done = false;  // clean-up has removed all its acquires, or found none left
     bool is_revoked = false;   // by an operator: it is not renewed any more
-    // Set while it has had no connection since the last leader began, to the number drawn then.
-    std::optional<uint64_t> detached_at;
-    uint64_t heard_through = 0;
     bool is_absent = false;
     std::optional<Sequence> sweep_from;
 

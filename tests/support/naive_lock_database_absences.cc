@@ -8,9 +8,7 @@ namespace lockd::state {
 
 CommandResult NaiveLockDatabase::Do(const MarkAbsent& command) {
   const Refusal refusal = CheckConnection(command.session, command.epoch);
-  if (refusal != Refusal::kNone) return Refused(refusal);
-  sessions_.at(command.session).heard_through = command.heard_through;
-  SetAbsent(sessions_.at(command.session), true);
+  if (refusal == Refusal::kNone) SetAbsent(sessions_.at(command.session), true);
   return Refused(refusal);
 }
 

@@ -171,7 +171,7 @@ void NaiveLockDatabase::MarkForWaiters() {
 void NaiveLockDatabase::RememberEnd(const Request& hold, HoldEnd end, bool is_unused) {
   if (feature_level_ < kLevelOfEnds) return;
   const bool is_cut_off = sessions_.at(hold.session).end_reason == SessionEndReason::kCutOff;
-  if (end == HoldEnd::kReleased && is_cut_off && !is_unused) end = HoldEnd::kUnknown;
+  if (end == HoldEnd::kReleased && is_cut_off) end = HoldEnd::kUnknown;
   for (const Claim& claim : hold.claims) {
     if (claim.mode != LockMode::kExclusive) continue;
     if (end != HoldEnd::kReleased) {

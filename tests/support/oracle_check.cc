@@ -121,11 +121,6 @@ std::string Encode(const LogEntry& entry) {
 
 std::string OracleCheck::Apply(const LogEntry& entry) {
   const std::string payload = Encode(entry);
-  if (!entry.batch) {
-    database_->BeginTerm();
-    replica_.BeginTerm();
-    oracle_.BeginTerm();
-  }
   result_ = database_->Apply(entry.time, payload);
   const ApplyResult wanted = oracle_.Apply(entry.time, entry.batch ? &*entry.batch : nullptr);
   database_->CheckInvariants();

@@ -33,11 +33,6 @@ raft::ConfigurationChange ChangeFor(const raft::Configuration& to, std::vector<s
   return {.configuration = to, .particulars = builder.Take(now)};
 }
 
-state::ApplyResult ApplyEntry(const raft::Entry& entry, state::LockDatabase* database) {
-  if (entry.kind == raft::EntryKind::kNoop) database->BeginTerm();
-  return database->Apply(entry.time, StatePayload(entry));
-}
-
 absl::string_view StatePayload(const raft::Entry& entry) {
   switch (entry.kind) {
     case raft::EntryKind::kNoop:

@@ -13,7 +13,6 @@
 #include "consensus/raft/configuration.h"
 #include "consensus/raft/types.h"
 #include "protocol/base/time.h"
-#include "server/state/lock_database.h"
 #include "server/state/types.h"
 
 namespace lockd::node {
@@ -31,7 +30,6 @@ namespace lockd::node {
 // one within its particulars. Empty: the entry only moves time. A view of the entry, which is well
 // formed.
 [[nodiscard]] absl::string_view StatePayload(const raft::Entry& entry);
-state::ApplyResult ApplyEntry(const raft::Entry& entry, state::LockDatabase* database);
 
 // The new members that a change in the log comes with.
 [[nodiscard]] std::vector<state::Member> AddedBy(const raft::ConfigurationChange& change);

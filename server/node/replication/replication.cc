@@ -214,7 +214,7 @@ void Replication::Apply(const raft::Entry& entry) {
   const absl::string_view payload = StatePayload(entry);
   std::vector<Waiter> superseded;
   const std::vector<Waiter> waiters = proposer_.TakeWaiters(entry, &superseded);
-  state::ApplyResult result = ApplyEntry(entry, &*context_.database);
+  state::ApplyResult result = context_.database->Apply(entry.time, payload);
   applied_bytes_ += result.cleaned_up * kCleanUpBytes;
   context_.budget.Spend(kEntryInstructions + kEntryByteInstructions * payload.size() +
                         kChangeByteInstructions * result.changes.size() +

@@ -16,9 +16,8 @@ uint64_t Releaser::End(HoldSlot slot, HoldEnd end, HoldUse use) {
   const HoldRecord& hold = tables_.locks.hold(slot);
   if (hold.is_revoked()) end = HoldEnd::kRevoked;
   const bool is_released = end == HoldEnd::kReleased;
-  const HoldEnd told = is_released && use == HoldUse::kCutOff ? HoldEnd::kUnknown : end;
-  if (told != HoldEnd::kReleased || (!is_unused && !tables_.hold_ends.empty()))
-    RecordEnd(slot, told);
+  if (!is_released || (!is_unused && !tables_.hold_ends.empty())) RecordEnd(slot, end);
+  if (is_released && use == HoldUse::kCutOff) RecordEnd(slot, HoldEnd::kUnknown);
   context_.changes().RecordHold(is_released ? LockChangeKind::kReleased : LockChangeKind::kEnded,
                                 slot, end);
   tables_.deadlines.Disarm(hold.deadline_handle);

@@ -53,16 +53,6 @@ HoldUse HoldUseOf(SessionEndReason reason) {
   return reason == SessionEndReason::kCutOff ? HoldUse::kCutOff : HoldUse::kUsed;
 }
 
-// Returns true if the session has had no connection since before the grant. Each leader drops all
-// connections of earlier terms. After a restore, the log no longer shows every attach.
-bool IsUnheard(const Tables& tables, const Session& session, const HoldRecord& hold) {
-  if (session.end_reason == SessionEndReason::kRefounded) return false;
-  const uint64_t token = hold.first_token().value();
-  if (session.heard_through != 0 && token > session.heard_through) return true;
-  return token > tables.term_start &&
-         std::max(session.id.value(), session.attach_term_start) < tables.term_start;
-}
-
 // Returns true if the session's only acquire is a hold whose maximum has passed for its client.
 bool IsOverdue(const Tables& tables, const Session& session) {
   if (session.acquires.size() != 1 || session.waits != 0) return false;
@@ -96,7 +86,7 @@ CommandResult SessionLifecycle::Apply(const OpenSession& command) {
     const bool has_other_principal = session.principal && session.principal != command.principal;
     if (has_other_principal && tables_.cluster.has_policy()) return Refused(Refusal::kWrongSecret);
     const ClusterTime renewed = tables_.LeaseFromNow(session.renewal_ms());
-    sessions.Attach(slot, renewed, tables_.term_start);
+    sessions.Attach(slot, renewed);
     tables_.deadlines.Move(session.deadline_handle, renewed);
     LOCKD_REACH(kNonceFindsLiveSession);
     opened.found = true;
@@ -146,7 +136,7 @@ CommandResult SessionLifecycle::Apply(const TakeOverSession& command) {
 CommandResult SessionLifecycle::Attach(SessionSlot slot) {
   const Session& session = tables_.sessions[slot];
   if (session.grace_deadline != kNeverCluster) LOCKD_REACH(kAttachTakesGraceBack);
-  tables_.sessions.Attach(slot, tables_.LeaseFromNow(session.renewal_ms()), tables_.term_start);
+  tables_.sessions.Attach(slot, tables_.LeaseFromNow(session.renewal_ms()));
   tables_.deadlines.Move(session.deadline_handle, session.effective_deadline());
 
   CommandResult result;
@@ -260,7 +250,6 @@ CommandResult SessionLifecycle::Apply(const MarkAbsent& command) {
   const SessionSlot slot = tables_.sessions.Find(command.session);
   const Refusal outdated = CheckConnection(slot, command.epoch);
   if (outdated != Refusal::kNone) return Refused(outdated);
-  tables_.sessions.SetHeardThrough(slot, command.heard_through);
   absences_.Set(slot, true);
   return {};
 }
@@ -326,14 +315,8 @@ void SessionLifecycle::ContinueEnd(SessionSlot slot, Budget* budget) {
   while (!budget->is_exhausted() && !session.acquires.empty()) {
     const AcquireRef ref = session.acquires.begin()->second;
     budget->Spend(tables_.BulkOfEnding(ref));
-    if (ref.is_waiting()) {
-      budget->Spend(1 + waiters_.Remove(ref.waiter()));
-    } else if (IsUnheard(tables_, session, tables_.locks.hold(ref.hold()))) {
-      LOCKD_REACH(kUnheardHoldEnds);
-      budget->Spend(releaser_.End(ref.hold(), HoldEnd::kReleased, HoldUse::kUnused));
-    } else {
-      budget->Spend(releaser_.End(ref.hold(), end, use));
-    }
+    budget->Spend(ref.is_waiting() ? 1 + waiters_.Remove(ref.waiter())
+                                   : releaser_.End(ref.hold(), end, use));
   }
   granter_.HandOver();
   if (session.acquires.empty()) Settle(slot);

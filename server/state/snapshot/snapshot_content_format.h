@@ -43,7 +43,7 @@
 //
 //    1 cluster   time, wall time, last number drawn, cluster id, u32 feature level, the first nine
 //                Settings in order, [2] highest node id ever given, [4] modern_principals,
-//                [6] the number of opens with follows_unanswered, [7] term_start
+//                [6] the number of opens with follows_unanswered
 //   10 policy    [3] lists of rules (who, verbs, names), quotas (who, sessions, locks, waiters) and
 //                access tokens (principal, hash); policy version; list of used file hashes;
 //                [4] unless it is empty, a list of quota limits (position of the quota,
@@ -55,8 +55,7 @@
 //                acknowledged_through, flag ended, enum end reason (while live: kClosed, or
 //                kRevoked if revoked), kept until (0 while live), flag settled (the end is
 //                complete), [3] list of revoked acquires, [5] confirm_within_ms (0 if confirmed),
-//                [7] flag absent, [7] sweep_from, [7] attach_term_start, [7] heard_through,
-//                [3] principal unless anonymous
+//                [7] flag absent, [7] sweep_from, [3] principal unless anonymous
 //    4 reply     sequence, enum ReplyKind, then for an acquire a result; for a release or set-value
 //                an enum; for a cancel an enum and a result; for a reconcile cancelled, released
 //    5 outcome   acquire id, result
@@ -132,7 +131,6 @@ struct ClusterRecord {
   Settings settings;
   NodeId last_node_id;  // version 2; before, that of the last member
   uint64_t unanswered_opens = 0;
-  uint64_t term_start = 0;
 };
 
 struct EndRecord {
@@ -157,7 +155,6 @@ void ClusterFields(IO& io, T& c, uint16_t version) {
   if (version >= 2) io.Number(c.last_node_id);
   if (version >= 4) io.Number(c.settings.modern_principals);
   if (version >= 6) io.Number(c.unanswered_opens);
-  if (version >= 7) io.Number(c.term_start);
 }
 
 template <typename IO, typename T>
@@ -188,8 +185,6 @@ void SessionFields(IO& io, T& s, List& revoked, uint16_t version) {
   if (version >= 7) {
     io.Flag(s.is_absent);
     io.Number(s.sweep_from);
-    io.Number(s.attach_term_start);
-    io.Number(s.heard_through);
   }
   PrincipalTail(io, s.principal);
 }

@@ -215,14 +215,13 @@ absl::Status SnapshotLoader::OnCluster(FieldReader& io) {
   if (!settings.ok()) return Damaged(settings.message());
   if (cluster.feature_level == 0 || cluster.last_number > kNumberMax ||
       cluster.unanswered_opens > kNumberMax || cluster.last_node_id.value() > kNumberMax ||
-      cluster.term_start > cluster.last_number || !IsTime(cluster.time, kTimeMax)) {
+      !IsTime(cluster.time, kTimeMax)) {
     return Damaged("a number is out of range");
   }
   tables_.time = cluster.time;
   tables_.wall_time = cluster.wall_time;
   tables_.last_number = cluster.last_number;
   tables_.unanswered_opens = cluster.unanswered_opens;
-  tables_.term_start = cluster.term_start;
   tables_.cluster.Restore(cluster.cluster_id, cluster.feature_level, cluster.settings,
                           cluster.last_node_id);
   return absl::OkStatus();
@@ -297,7 +296,7 @@ absl::Status SnapshotLoader::OnSession(FieldReader& io) {
                 : version_ >= 6 ? SessionEndReason::kGivenBack
                 : version_ >= 3 ? SessionEndReason::kRevoked
                                 : SessionEndReason::kRefounded) &&
-      session.attach_term_start <= tables_.term_start && revoked.size() <= kMarkedHoldsMax &&
+      revoked.size() <= kMarkedHoldsMax &&
       std::adjacent_find(revoked.begin(), revoked.end(), std::greater_equal<>()) == revoked.end();
   if (!is_in_range) return Damaged("a number is out of range");
   const bool is_whole =

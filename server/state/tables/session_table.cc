@@ -50,9 +50,6 @@ Digest LeaseDigest(const Session& s) {
       .Word(s.kept_until);
   if (s.confirm_within_ms != 0) hasher.Word(s.confirm_within_ms);
   if (s.is_absent || !s.sweep_from.is_zero()) hasher.Word(uint64_t{s.is_absent}).Word(s.sweep_from);
-  if (s.attach_term_start != 0 || s.heard_through != 0) {
-    hasher.Word(s.attach_term_start).Word(s.heard_through);
-  }
   return hasher.Finish();
 }
 
@@ -168,12 +165,10 @@ void SessionTable::Renew(SessionSlot slot, ClusterTime deadline) {
   Trim(sessions_[slot]);
 }
 
-void SessionTable::Attach(SessionSlot slot, ClusterTime deadline, uint64_t term_start) {
-  ChangeLease(slot, [=](Session& s) {
+void SessionTable::Attach(SessionSlot slot, ClusterTime deadline) {
+  ChangeLease(slot, [deadline](Session& s) {
     s.deadline = deadline;
     s.grace_deadline = kNeverCluster;
-    s.attach_term_start = term_start;
-    s.heard_through = 0;
     ++s.epoch;
   });
 }
@@ -185,10 +180,6 @@ void SessionTable::Confirm(SessionSlot slot) {
 
 void SessionTable::ArmGrace(SessionSlot slot, ClusterTime grace_deadline) {
   ChangeLease(slot, [grace_deadline](Session& s) { s.grace_deadline = grace_deadline; });
-}
-
-void SessionTable::SetHeardThrough(SessionSlot slot, uint64_t number) {
-  ChangeLease(slot, [number](Session& s) { s.heard_through = number; });
 }
 
 void SessionTable::SetAbsence(SessionSlot slot, bool is_absent, Sequence sweep_from) {

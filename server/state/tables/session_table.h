@@ -78,8 +78,6 @@ struct Session {
   ClusterTime deadline;                        // by TTL
   ClusterTime grace_deadline = kNeverCluster;  // armed by Disconnect and AbandonSession
   Sequence acknowledged_through;               // X: every reply is known to the client up to here
-  uint64_t attach_term_start = 0;              // Tables::term_start at the last attach
-  uint64_t heard_through = 0;                  // as in MarkAbsent, until the next attach
   // Unless it is zero, the waits from this acquire id on may not follow `is_absent` yet.
   Sequence sweep_from;
   bool is_absent = false;  // see apply/absences.h
@@ -149,11 +147,10 @@ class SessionTable {
   SessionSlot Open(SessionId id, const OpenSession& command, ClusterTime deadline);
   void Renew(SessionSlot slot, ClusterTime deadline);
   // Another connection takes over: renews, raises the epoch, cancels a pending disconnect.
-  void Attach(SessionSlot slot, ClusterTime deadline, uint64_t term_start);
+  void Attach(SessionSlot slot, ClusterTime deadline);
   // Later renewals give the session its full TTL.
   void Confirm(SessionSlot slot);
   void ArmGrace(SessionSlot slot, ClusterTime grace_deadline);
-  void SetHeardThrough(SessionSlot slot, uint64_t number);
   void SetAbsence(SessionSlot slot, bool is_absent, Sequence sweep_from);
   // No other live session has this nonce.
   void ChangeNonce(SessionSlot slot, absl::string_view nonce);

@@ -64,7 +64,6 @@ Digest Tables::digest() const {
   if (unanswered_opens != 0) {
     sum.Add(Hasher(DigestTag::kUnansweredOpens).Word(unanswered_opens).Finish());
   }
-  if (term_start != 0) sum.Add(Hasher(DigestTag::kTermStart).Word(term_start).Finish());
   cluster.AddTo(&sum);
   return sum.value();
 }

@@ -80,7 +80,6 @@ struct Tables {
   WallTime wall_time;             // of the last entry that had one; for display and RaiseTokenFloor
   uint64_t last_number;           // the last result of NextNumber
   uint64_t unanswered_opens = 0;  // counts the opens with `follows_unanswered`
-  uint64_t term_start = 0;        // the number that the last BeginTerm has drawn
   ClusterMetadata cluster;
   DigestSum running_digest;  // maintained by the next three tables; it omits their young records
   SessionTable sessions{&running_digest};

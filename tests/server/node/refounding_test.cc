@@ -162,7 +162,7 @@ TEST_F(RefoundingTest, IsOverWhenAllHaveBeenRestarted) {
   env_.StartAll();
   const int next = env_.AwaitLeader();
   EXPECT_EQ(env_.node(next).database().cluster_id(), cluster);
-  EXPECT_EQ(env_.node(next).database().last_number(), numbers + 1);  // for the new term
+  EXPECT_EQ(env_.node(next).database().last_number(), numbers);
   env_.RunFor(1'000);
   env_.ExpectSameState();
 }

@@ -201,34 +201,6 @@ TEST_F(Absence, ALostSessionEndsAsIfItHadExpired) {
   EXPECT_EQ(d_.Acquire(next_, "periodic").kind, kBusy);
 }
 
-TEST_F(Absence, AGrantThatNoLeaderCouldReportEndsAsUnused) {
-  const HoldExtras delays{.at_least_ms = 3'600'000, .lock_delay_ms = 3'600'000};
-  Client attached = d_.Open();
-  AskWith(gone_, "earlier", delays);
-  for (const char* name : {"unheard", "heard"}) d_.Lock(holder_, name);
-  AskWith(gone_, "unheard", delays);
-  AskWith(attached, "heard", delays);
-  d_.db().BeginTerm();
-  d_.Close(holder_);
-  d_.Attach(attached);
-  for (const Client& each : {gone_, attached}) d_.Do(AbandonSession{each.id, each.nonce, 0, true});
-  const AcquireResult next = d_.Acquire(next_, "unheard");
-  EXPECT_EQ(next.kind, kGranted);
-  EXPECT_EQ(next.grant.previous, HoldEnd::kReleased);
-  EXPECT_EQ(d_.Acquire(next_, "earlier").kind, kBusy);
-  EXPECT_EQ(d_.Acquire(next_, "heard").kind, kBusy);
-}
-
-TEST_F(Absence, AnUpgradeThatNoLeaderCouldReportLeavesItsHoldInUse) {
-  d_.Ask(holder_, {{"a", kShared}});
-  d_.Ask(gone_, {{"a", kShared}});
-  ASSERT_EQ(AskWith(gone_, "a", {.converts = gone_.last}).kind, kQueued);
-  d_.db().BeginTerm();
-  d_.Close(holder_);
-  d_.Do(AbandonSession{gone_.id, gone_.nonce, 0, true});
-  EXPECT_EQ(d_.Lock(next_, "a").previous, HoldEnd::kExpired);
-}
-
 TEST_F(Absence, WorkThatWasCutOffPassesOnAtOnceAsUnknown) {
   AskWith(gone_, "a", {.lock_delay_ms = 7'000});
   d_.Lock(gone_, "revoked");
@@ -240,12 +212,10 @@ TEST_F(Absence, WorkThatWasCutOffPassesOnAtOnceAsUnknown) {
 
 TEST_F(Absence, HasGoldenCommandsAndAGoldenSnapshot) {
   SetBudget(1);
-  d_.db().BeginTerm();
-  d_.Attach(holder_);
   d_.Lock(holder_, "a");
   d_.Lock(next_, "b");
   for (int i = 0; i < 3; ++i) d_.Queue(gone_, "b");
-  const std::vector<Command> commands = {MarkAbsent{gone_.id, gone_.epoch, d_.db().last_number()},
+  const std::vector<Command> commands = {MarkAbsent{gone_.id, gone_.epoch},
                                          CloseSession{holder_.id, holder_.epoch, "", false, true},
                                          AbandonSession{next_.id, next_.nonce, 5, true}};
   BatchBuilder batch;

@@ -19,11 +19,11 @@ void Disconnects::Report() {
       OnOrphan(links_.TakeOrphan());
       continue;
     }
-    const auto [gone, heard_through, absent_at] = departures_.front();
+    const SessionBinding gone = departures_.front().binding;
     departures_.pop_front();
     if (SessionOf(gone) == nullptr) continue;
-    group_commit_.Add(state::MarkAbsent{gone.session, gone.epoch, heard_through},
-                      kCommandOverheadBytes, Nobody{}, 2 * kCleanUpBytes);
+    group_commit_.Add(state::MarkAbsent{gone.session, gone.epoch}, kCommandOverheadBytes, Nobody{},
+                      2 * kCleanUpBytes);
   }
 }
 
@@ -40,8 +40,7 @@ void Disconnects::OnOrphan(const Orphan& orphan) {
   const LocalTime earliest = AddMs(context_.now, kAbsentAfterMs);
   const bool joins_batch = !departures_.empty() && departures_.back().absent_at >= earliest;
   departures_.push_back(
-      {binding, context_.database->last_number(),
-       joins_batch ? departures_.back().absent_at : AddMs(earliest, kDepartureBatchMs)});
+      {binding, joins_batch ? departures_.back().absent_at : AddMs(earliest, kDepartureBatchMs)});
 }
 
 const state::Session* Disconnects::SessionOf(const SessionBinding& binding) const {

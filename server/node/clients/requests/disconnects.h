@@ -32,7 +32,6 @@ class Disconnects {
  private:
   struct Departure {
     SessionBinding binding;
-    uint64_t heard_through;  // as in MarkAbsent
     LocalTime absent_at;
   };
 

@@ -63,47 +63,6 @@ TEST_F(DisconnectedWaiter, StaysPresentInAFailover) {
   EXPECT_FALSE(BecomesAbsentWithin(3'000));
 }
 
-TEST_F(DisconnectedWaiter, LeavesADelayOnlyIfItCouldHearOfItsGrant) {
-  for (const bool dies_first : {true, false}) {
-    Start();
-    TestClient next(*env_, leader_);
-    TestClient::Session holder = next.Open(60'000);
-    const uint64_t token = next.Acquire(holder, "b").grant().token();
-    TestClient client = Wait(leader_);
-    pb::AcquireRequest request = TestClient::AcquireOf(session_, "b", -1);
-    request.set_at_least_ms(3'600'000);
-    client.Call<pb::AcquireReply>(Opcode::kAcquire, request);
-    if (dies_first) client.Disconnect();
-    env_->RunFor(300);
-    next.Release(holder, "b", token);
-    if (!dies_first) client.Disconnect();
-    env_->RunFor(30'000);
-    ASSERT_EQ(env_->node(leader_).database().GetLock("b").session.value(), session_.id);
-    env_->RunFor(35'000);
-    TestClient::Session session = next.Open(60'000);
-    EXPECT_EQ(next.Acquire(session, "b").result(),
-              dies_first ? pb::ACQUIRE_RESULT_GRANTED : pb::ACQUIRE_RESULT_BUSY);
-  }
-}
-
-TEST_F(DisconnectedWaiter, LeavesNoDelayIfItDiedInAFailover) {
-  for (const uint32_t level : {5U, 6U}) {
-    Start(3, level);
-    TestClient client(*env_, leader_);
-    session_ = client.Open(70'000);
-    pb::AcquireRequest request = TestClient::AcquireOf(session_, "a", -1);
-    request.set_at_least_ms(3'600'000);
-    client.Call<pb::AcquireReply>(Opcode::kAcquire, request);
-    env_->Stop(leader_);
-    leader_ = AwaitLeaderOtherThan(*env_, leader_);
-    env_->RunFor(75'000);
-    TestClient next(*env_, leader_);
-    TestClient::Session session = next.Open(60'000);
-    EXPECT_EQ(next.Acquire(session, "a").result(),
-              level == 6 ? pb::ACQUIRE_RESULT_GRANTED : pb::ACQUIRE_RESULT_BUSY);
-  }
-}
-
 TEST_F(DisconnectedWaiter, StaysPresentBetweenTwoPolls) {
   Start();
   TestClient client = Wait(leader_);
