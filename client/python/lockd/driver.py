@@ -443,6 +443,8 @@ def _perform_in_all_drivers(make: Callable[[], Operation]) -> None:
 
 def _disown_drivers() -> None:
     for driver in _DRIVERS:
+        if not driver._process:  # An earlier fork has disowned it, and the program may have reused its descriptors.
+            continue
         driver._process = 0  # After the parent's exit, a descendant can get its process id.
         driver._network.close_inherited()  # The cluster notices the parent's death only when all copies are closed.
 

@@ -1,4 +1,5 @@
 """The sockets of a client. Executes the core's dial, send and close outputs, and feeds the results back."""
+import os
 import select
 import selectors
 import socket
@@ -108,10 +109,14 @@ class Network:
         self._wake_reader.close()
 
     def close_inherited(self) -> None:
-        """Closes a forked child's copies of the connections. They stay open in the parent."""
+        """Closes a forked child's copies of the connections. They stay open in the parent.
+
+        Their descriptors stay in use, because the event loop of eventlet still watches them.
+        """
         for transport in self._transports.values():
             if transport.socket:
-                transport.socket.close()
+                with socket.socket() as unconnected:
+                    os.dup2(unconnected.fileno(), transport.socket.fileno(), inheritable=False)
 
     def _report_verdicts(self, now: float) -> None:
         outputs = self._machine.outputs

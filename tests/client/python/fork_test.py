@@ -133,6 +133,16 @@ class ForkTest(unittest.TestCase):
             process.kill()
             self.assertTrue(eventually(lambda: "absent" in shared_cluster().ask("explain", "awaited")))
 
+    def test_a_second_fork_spares_descriptors_that_the_child_has_reused(self):
+        self.client.get("connected")
+        if not (child := os.fork()):
+            null = os.open(os.devnull, os.O_RDONLY)
+            descriptors = [os.dup2(null, number) for number in range(3, 200)]
+            if not os.fork():
+                os._exit(not all(os.path.sameopenfile(null, number) for number in descriptors))
+            os._exit(os.wait()[1] != 0)
+        self.assertEqual(os.waitpid(child, 0)[1], 0)
+
     def test_a_closed_client_stays_closed(self):
         def is_closed():
             self.assertRaisesRegex(lockd.Unavailable, "closed", self.client.lock, "a")

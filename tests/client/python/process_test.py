@@ -229,6 +229,23 @@ class ProcessTest(unittest.TestCase):
                     """, before_import=patch)
                 self.assertEqual((output, self.client.get(library).status), ("in True " * 3, "free"))
 
+    @unittest.skipUnless(all(map(importlib.util.find_spec, ("eventlet", "gevent"))), "needs eventlet and gevent")
+    def test_a_forked_child_with_green_threads_locks(self) -> None:
+        for patch in "import eventlet; eventlet.monkey_patch()", "import gevent.monkey; gevent.monkey.patch_all()":
+            with self.subTest(patch):
+                self.assertEqual(self.run_script("""
+                    import io, os, sys
+                    with client.lock("green parent") as lock:
+                        time.sleep(0.2)
+                        if not (child := os.fork()):
+                            sys.stderr = io.StringIO()  # eventlet reports the end of every thread that has survived a fork.
+                            for _ in range(10):
+                                with client.lock("green child"):
+                                    time.sleep(0.1)
+                            os._exit(0)
+                        print(os.waitpid(child, 0)[1], lock.held)
+                    """, before_import=patch), "0 True\n")
+
     def test_a_system_without_linux_clocks_poll_and_fork(self) -> None:
         output = self.run_script("print(client.lock('windows').remaining)", before_import=textwrap.dedent("""
             import os, select, time
