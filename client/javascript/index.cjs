@@ -81,6 +81,7 @@ var UNDO_MS = 1e3;
 var RELEASE_MS = 1e4;
 var BACKGROUND_MS = 3e3;
 var FETCH_EVERY = 5;
+var OUTAGE_MS = 6e5;
 var OPTIONAL = ["confirm_within_ms", "poll_ms"];
 var failure = (code, message, cause) => Object.assign(new Error(message, { cause }), { code });
 var outage = (problem, cause) => failure("unavailable", `no lockd node replied in time${problem ? `: ${problem}` : ""}`, cause);
@@ -325,8 +326,9 @@ async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
     }
   }
 }
+var probes = /* @__PURE__ */ new WeakMap();
 function persist(cluster, total, attempt) {
-  const elapsed = stopwatch(), first = attempt(cluster, Math.min(total, RELEASE_MS));
+  const elapsed = stopwatch(), first = attempt(cluster, Math.min(total, cluster.ttl_ms, RELEASE_MS));
   (async () => {
     for (let result = first; await meetsOutage(result); ) {
       const now = performance.now(), tick = Math.floor(now / BACKGROUND_MS) + 1;
@@ -334,24 +336,27 @@ function persist(cluster, total, attempt) {
       if (elapsed() >= total) return;
       const isDirect = tick % FETCH_EVERY !== 0, init = { ...cluster.init, isDirect };
       if (isDirect && init.dispatcher) continue;
+      const probe = probes.get(cluster.endpoints), isFirst = probe?.tick !== tick;
+      if (probe && !isFirst && await meetsOutage(probe.result)) continue;
       result = attempt({ ...cluster, init, last: isDirect ? tick : tick / FETCH_EVERY }, RELEASE_MS / 4);
+      if (isFirst) probes.set(cluster.endpoints, { tick, result });
     }
   })();
   return first;
 }
 function giveBack(cluster, request, { lease, previous }, isUnused) {
-  const release = (flag) => persist(cluster, cluster.ttl_ms, (nodes, limit) => call(nodes, "leases/release", { lease, ...flag }, limit));
+  const release = (flag) => persist(cluster, Math.max(cluster.ttl_ms, OUTAGE_MS), (nodes, limit) => call(nodes, "leases/release", { lease, ...flag }, limit));
   if (!isUnused || !request.at_least_ms && previous === "released") return release({});
   return release({ unused: true }).catch((error) => error?.code === "invalid" ? release({}) : Promise.reject(error));
 }
 async function undo(cluster, body, grant) {
   if (grant) return giveBack(cluster, body, grant, true);
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
-  const total = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
+  const total = hasDelay ? Math.max(cluster.ttl_ms, OUTAGE_MS) : Number(body.confirm_within_ms || cluster.ttl_ms);
   if (hasDelay || total > CONFIRM_MS) await findNode(cluster, 0.75 * UNDO_MS);
   else if (!await isAnswered(cluster, total)) return;
   await persist(cluster, total, async (nodes, limit) => {
-    const found = await call(nodes, "leases", { ...body, wait_ms: 0, poll_ms: void 0 }, limit);
+    const found = await call(nodes, "leases", { ...body, wait_ms: hasDelay ? 1 : 0, poll_ms: void 0 }, limit);
     await giveBack(nodes, body, found, true).catch(() => {
     });
   });

@@ -37,6 +37,7 @@ const UNDO_MS = 1000; // how long a failed acquire waits for its withdrawal, bec
 const RELEASE_MS = 10_000; // how long the retries of a release keep the process alive
 const BACKGROUND_MS = 3000; // between later retries
 const FETCH_EVERY = 5; // of those retries. After an abort, `fetch` or a dispatcher can keep the process alive for 10 s.
+const OUTAGE_MS = 600_000; // how long they continue if the TTL is shorter, because a lease does not age during an outage
 const OPTIONAL = ["confirm_within_ms", "poll_ms"]; // An older cluster refuses these by name.
 
 /** @type {(code: string, message: string, cause?: unknown) => Error} */
@@ -360,13 +361,16 @@ async function acquire(cluster, {wait_ms = 0, ...request}, waited, cancel) {
   }
 }
 
+/** @type {WeakMap<string[], {tick: number, result: Promise<unknown>}>} for each list of endpoints, the first retry of a round */
+const probes = new WeakMap();
+
 /**
- * Repeats `attempt` during an outage, for `total` milliseconds. After RELEASE_MS the result is the code "unavailable",
- * and the retries continue without keeping the process alive.
+ * Repeats `attempt` during an outage, for `total` milliseconds. After RELEASE_MS or the TTL, the result is the code
+ * "unavailable", and the retries continue without keeping the process alive.
  * @type {(cluster: Cluster, total: number, attempt: (cluster: Cluster, limit: number) => Promise<any>) => Promise<any>}
  */
 function persist(cluster, total, attempt) {
-  const elapsed = stopwatch(), first = attempt(cluster, Math.min(total, RELEASE_MS));
+  const elapsed = stopwatch(), first = attempt(cluster, Math.min(total, cluster.ttl_ms, RELEASE_MS));
   (async () => {
     for (let result = first; await meetsOutage(result);) {
       // The retries of all requests start together. Otherwise one of them could always be in flight.
@@ -375,7 +379,11 @@ function persist(cluster, total, attempt) {
       if (elapsed() >= total) return;
       const isDirect = tick % FETCH_EVERY !== 0, /** @type {RequestInit & Extras} */ init = {...cluster.init, isDirect};
       if (isDirect && init.dispatcher) continue;
+      // While the outage lasts, only one request of each round is sent.
+      const probe = probes.get(cluster.endpoints), isFirst = probe?.tick !== tick;
+      if (probe && !isFirst && await meetsOutage(probe.result)) continue;
       result = attempt({...cluster, init, last: isDirect ? tick : tick / FETCH_EVERY}, RELEASE_MS / 4);
+      if (isFirst) probes.set(cluster.endpoints, {tick, result});
     }
   })();
   return first;
@@ -387,7 +395,7 @@ function persist(cluster, total, attempt) {
  */
 function giveBack(cluster, request, {lease, previous}, isUnused) {
   const release = (/** @type {object} */ flag) =>
-    persist(cluster, cluster.ttl_ms, (nodes, limit) => call(nodes, "leases/release", {lease, ...flag}, limit));
+    persist(cluster, Math.max(cluster.ttl_ms, OUTAGE_MS), (nodes, limit) => call(nodes, "leases/release", {lease, ...flag}, limit));
   if (!isUnused || (!request.at_least_ms && previous === "released")) return release({});
   // An older node refuses the flag.
   return release({unused: true}).catch((error) => (error?.code === "invalid" ? release({}) : Promise.reject(error)));
@@ -401,11 +409,12 @@ async function undo(cluster, body, grant) {
   if (grant) return giveBack(cluster, body, grant, true);
   // An unconfirmed lease soon expires anyway, but its delay would outlast it.
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
-  const total = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
+  const total = hasDelay ? Math.max(cluster.ttl_ms, OUTAGE_MS) : Number(body.confirm_within_ms || cluster.ttl_ms);
   if (hasDelay || total > CONFIRM_MS) await findNode(cluster, 0.75 * UNDO_MS);
   else if (!await isAnswered(cluster, total)) return; // A retry whose reply is lost would only renew the lease.
   await persist(cluster, total, async (nodes, limit) => {
-    const found = await call(nodes, "leases", {...body, wait_ms: 0, poll_ms: undefined}, limit);
+    // A slower attempt may arrive after the release. Unlike a try, a wait is always withdrawn when its connection closes.
+    const found = await call(nodes, "leases", {...body, wait_ms: hasDelay ? 1 : 0, poll_ms: undefined}, limit);
     await giveBack(nodes, body, found, true).catch(() => {});
   });
 }

@@ -327,6 +327,42 @@ class Example(SharedClusterTest):
             while ((await (await fetch(`${cluster.endpoints[0]}/v1/locks/${name}`)).json()).status !== "free") await setTimeout(100);
         """, ttl_ms=3_600_000))
 
+    def test_releases_outlast_the_ttl_and_share_one_retry_during_the_outage(self) -> None:
+        """Each failed attempt takes 5 s. The cluster gets a TTL of an hour, as if its time stood still."""
+        self.finish(self.start("""
+            import {setTimeout} from "node:timers/promises";
+            const {uptime} = os, names = [1, 2, 3].map((number) => name + number), retries = [];
+            let skipped = 0, holders = 0;
+            os.uptime = () => uptime() + skipped / 1000;
+            cluster.send = async (url, init) => {
+              if (!url.endsWith("/release") || retries.length === 2) return fetch(url, {...init, body: init.body?.replace(":10000,", ":3600000,")});
+              if ("isDirect" in init) retries.push(performance.now());
+              skipped += 5000;
+              return new Response("", {status: 503});
+            };
+            await Promise.allSettled(names.map((name) => withLock(cluster, {name}, async () => {
+              for (holders++; holders < names.length;) await setTimeout(10);
+            })));
+            for (const name of names) {
+              while ((await call(cluster, `locks/${name}`, undefined, Infinity)).status !== "free") await setTimeout(100);
+            }
+            assert(retries[1] - retries[0] > 50, "two releases have retried together");
+        """, ttl_ms=10_000))
+
+    def test_the_undo_of_a_request_with_a_delay_is_a_wait(self) -> None:
+        """A node withdraws a wait at any hang-up, so an attempt that another has overtaken cannot take the lock again."""
+        self.finish(self.start("""
+            const {fetch} = globalThis, cancel = new AbortController(), waits = [];
+            globalThis.fetch = (url, init) => fetch(url, init).then((response) => {
+              if (!url.endsWith("/leases") || waits.push(JSON.parse(init.body).wait_ms) > 1) return response;
+              cancel.abort();
+              throw new Error("the reply was lost");
+            });
+            await assert.rejects(withLock(cluster, {name, at_least_ms: 3_600_000}, assert.fail, cancel.signal));
+            process.on("exit", () => assert.deepEqual(waits.slice(0, 2), [0, 1]));
+        """))
+        self.assertEqual(self.leader.explain(self.name)["status"], "free")
+
     def test_a_failed_try_does_not_renew_its_lease_while_all_replies_are_lost(self) -> None:
         self.finish(self.start("""
             let acquires = 0;
