@@ -276,7 +276,8 @@ void SessionCore::GiveBackIfDropped() {
   if (!is_left_behind || fsm_.session_id().is_zero() || !holds_.are_all_dropped()) return;
   if (!std::exchange(may_give_back_, false)) return;
   LostSession lost{.id = fsm_.session_id(), .nonce = validity_->nonce, .close = {}};
-  // If the session has only waited, an expiry would apply the delays of a grant that it has missed.
+  // If the session was only waiting, an expiry would apply the delays of a grant that it has missed.
+  if (unreleased_grants_ == 0) hold_use_ = client::HoldUse::kUnused;
   if (is_close_unconfirmed_ || hold_use_ == client::HoldUse::kUnused) lost.close = hold_use_;
   observer_->GiveBack(std::move(lost));
 }
@@ -294,6 +295,7 @@ void SessionCore::CarryOut(LocalTime now, SessionActions& actions) {
   for (client::AcquireDone& acquired : actions.acquires) CompleteAcquire(acquired);
   if (actions.opened.has_value()) CompleteResume(*actions.opened);
   for (const client::ReleaseDone& released : actions.releases) {
+    if (released.status == ReleaseStatus::kReleased) --unreleased_grants_;
     if (Completion<ReleaseStatus> done = releases_.Take(released.hold).done) done(released.status);
   }
   for (const client::SetValueDone& set : actions.values) {
@@ -339,6 +341,7 @@ void SessionCore::OnGranted(const std::shared_ptr<HoldState>& hold,
                             const client::AcquireDone& granted) {
   hold->OnGranted(Owner(), validity_.get(), granted);
   holds_.Add(hold);
+  ++unreleased_grants_;
   hold_use_ = client::HoldUse::kUsed;
 }
 

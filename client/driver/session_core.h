@@ -218,6 +218,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   bool is_close_unconfirmed_ = false;
   bool may_give_back_ = true;
   client::HoldUse hold_use_ = client::HoldUse::kUnused;
+  uint64_t unreleased_grants_ = 0;  // The cluster has not confirmed a release of these.
 
   Mutex inbox_mutex_;
   std::vector<SubmittedCall> inbox_ ABSL_GUARDED_BY(inbox_mutex_);

@@ -140,6 +140,7 @@ TEST_F(GivingBack, NeverFollowsATicketOrATakeOver) {
 
 TEST_F(GivingBack, AGrantThatTheProgramNeverSawCountsAsUnused) {
   const BlockingSession session = *client_->OpenSession(options_.session);
+  ASSERT_EQ(session.Acquire("earlier").lock.Release(), ReleaseStatus::kReleased);
   cluster_.TakeLock("a");
   session.async().Acquire("a", {.at_least = 23h}, [](const AcquireResult& result) {
     EXPECT_EQ(result.status, AcquireStatus::kSessionLost);
@@ -152,6 +153,15 @@ TEST_F(GivingBack, AGrantThatTheProgramNeverSawCountsAsUnused) {
   EndOutage();
   EXPECT_TRUE(Soon("a").holders.empty());
   EXPECT_EQ(Soon("a").previous, HoldEnd::kReleased);
+}
+
+TEST_F(GivingBack, AnUnconfirmedReleaseKeepsItsAtLeast) {
+  AcquireResult result = client_->Acquire("a", {.at_least = 1h});
+  cluster_.KillLeader();
+  result.lock.Reset();
+  cluster_.Advance(70s);
+  EndOutage();
+  EXPECT_TRUE(Soon("a").holders.at(0).is_closed);
 }
 
 TEST_F(GivingBack, AnUnconfirmedCloseIsRepeated) {
