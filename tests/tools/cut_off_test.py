@@ -36,6 +36,12 @@ class CutOffTest(LockctlTest):
         job.exits(0)
         self.assertEqual(self.previous(), "released")
 
+    def test_leftover_processes_are_not_killed_in_silence(self) -> None:
+        line = "trap 'exit 0' TERM; (trap '' TERM; sleep 1; echo ready; sleep 600) & wait"
+        job = self.start("lock", "a", *STEADY, "--kill-after=3s", "-c", line).expect("ready")
+        job.process.terminate()
+        self.assertIn("sent KILL to the processes", job.exits(0).err)
+
     def test_a_killed_clean_up_leaves_a_record(self) -> None:
         holder = self.hold("a")
         self.cluster.ask("unlock", "a")

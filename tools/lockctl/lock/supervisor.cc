@@ -119,8 +119,15 @@ void Supervisor::EnforceDeadlines() {
     times.kill = draining_->kill_at = std::min(draining_->kill_at, times.kill);
   }
   if (now >= times.kill) {
-    if (draining_.has_value()) draining_->was_killed = true;
+    // After a loss or a KILL of the command itself, the exit status shows that work was cut off.
+    const bool must_report = draining_.has_value() && !std::exchange(draining_->was_killed, true) &&
+                             loss_ == Loss::kNone && child_->end()->killed_by != SIGKILL &&
+                             !child_->has_job_ended();
     SignalCommand(SIGKILL);
+    if (must_report) {
+      PrintWithoutWaiting(absl::StrCat("sent KILL to the processes that ", lock_.command.front(),
+                                       " has left behind, because --kill-after has passed"));
+    }
     return;
   }
   const BootClock::time_point next_check = now + OutageWindow(lock_.session) / 10;
