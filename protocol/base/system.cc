@@ -129,6 +129,13 @@ void DeferAccept(int listener, int silence_s) {
   SetOption(listener, IPPROTO_TCP, TCP_DEFER_ACCEPT, silence_s);
 }
 
+int64_t InputAgeMs(int socket) {
+  tcp_info info{};
+  socklen_t size = sizeof(info);
+  return getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_last_data_recv
+                                                                      : 0;
+}
+
 int OpenPollSet() {
   return epoll_create1(EPOLL_CLOEXEC);
 }

@@ -62,6 +62,8 @@ void ProbeIdleSocket(int socket, int idle_s, int interval_s, std::optional<int> 
 void LimitUnacknowledgedTime(int socket, int limit_ms);
 // Lets a listener accept a connection only when it has sent data, or has been silent for this long.
 void DeferAccept(int listener, int silence_s);
+// Returns how long ago the system has received the last data of a TCP socket, or 0 if it is unknown.
+[[nodiscard]] int64_t InputAgeMs(int socket);
 
 // ---- Sets of descriptors. A set is itself readable while one of its descriptors is ready.
 

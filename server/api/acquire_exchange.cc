@@ -58,7 +58,8 @@ void AcquireExchange::Begin() {
   wait_until_ = wait_ms_ < 0 ? kNeverLocal : AddMs(now(), wait_ms_);
   if (queues() && request_.poll_ms != 0) poll_until_ = AddMs(now(), request_.poll_ms);
   if (has_secret()) {
-    delayed_at_ = std::min(delayed_at_, AddMs(now(), kDelayedAfterMs));
+    const int64_t left_ms = std::max<int64_t>(kDelayedAfterMs - link().request_age_ms, 0);
+    delayed_at_ = std::min(delayed_at_, AddMs(now(), left_ms));
     if (!may_wait()) WakeAt(delayed_at_);
     if (link().has_credentials && !link().principal) {
       return Call(Opcode::kWhoAmI, pb::WhoAmIRequest());
@@ -200,6 +201,7 @@ void AcquireExchange::OnCancelled(absl::string_view payload) {
 void AcquireExchange::OnError(Opcode opcode, const pb::Error& error) {
   const pb::ErrorCode code = error.code();
   if (IsTemporary(error)) has_met_failover_ = true;
+  if (has_secret()) delayed_at_ = now();  // A rival may serve the caller before the next attempt.
   const bool is_new_work = opcode == Opcode::kOpenSession || opcode == Opcode::kAcquire;
   if (code == pb::ERROR_CODE_RESOURCE_EXHAUSTED && !is_new_work && !ending_) return Repeat();
   if (ending_) return OnWithdrawalError(opcode, error);

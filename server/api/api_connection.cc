@@ -295,6 +295,7 @@ ApiConnection::Outcome ApiConnection::RunExchange(const http::RequestParser* par
   const http::Request* const request = &parser->request();
   OpenLink(request->authorization);
   link_state_.cluster = links_.cluster();
+  link_state_.request_age_ms = channel_.InputAgeMs();
   frames_.clear();
   exchange->Start(TimerNow());
   for (;;) {

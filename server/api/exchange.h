@@ -53,6 +53,7 @@ struct LinkState {
   bool has_credentials = false;            // a certificate or an access token
   std::optional<std::string> principal{};  // once an exchange has asked the node
   bool is_over_quota = false;              // the principal has too many connections
+  int64_t request_age_ms = 0;              // of the current HTTP request, when its exchange starts
   uint32_t last_request_id = 0;
   Random random{0};       // for jitter
   ClusterInfo cluster{};  // as of the node's latest frames

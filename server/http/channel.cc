@@ -8,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "protocol/base/system.h"
 #include "server/net/listener.h"
 
 namespace lockd::http {
@@ -105,6 +106,10 @@ void Channel::WhenReadable(std::function<void()> done) {
 }
 
 // Any output of the codec leaves with the next write.
+int64_t Channel::InputAgeMs() const {
+  return sys::InputAgeMs(timed_->socket.native_handle());
+}
+
 bool Channel::ReadAvailable(std::string* plaintext) {
   ReadBuffer buffer{};
   boost::system::error_code error;

@@ -9,6 +9,7 @@
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -39,6 +40,8 @@ class Channel {
   void Abort(std::string plaintext = {});
   // Returns the size of an unfinished TLS handshake or record.
   [[nodiscard]] size_t undecoded_bytes() const { return undecoded_bytes_; }
+  // Returns how long ago the last bytes have reached this machine, which may be long before the Read.
+  [[nodiscard]] int64_t InputAgeMs() const;
 
   // These two notice a peer that hangs up while no Read is in progress. WhenReadable calls `done`
   // once, when there may be input, and possibly after this object has been destroyed. ReadAvailable

@@ -31,6 +31,20 @@ class Polls(SharedClusterTest):
             second.hang_up()
             self.expect_soon(lambda: self.leader.queue(self.name), [])
 
+    def test_a_grant_keeps_its_at_least_although_a_retry_has_hung_up(self) -> None:
+        blocker = self.leader.hold(name=self.name)
+        request = {"name": self.name, "owner": "caller", "secret": new_secret(), "at_least_ms": LONG_MS}
+        first = self.leader.queue_up(**request)
+        time.sleep(1.2)  # The first keep-alive would notice the retry.
+        self.leader.start_wait(**request).hang_up()
+        time.sleep(0.2)
+        self.leader.release(blocker)
+        response = first.response()  # On a slow machine, the retry has displaced it.
+        grant = response.json if response.status == 201 else self.leader.hold(wait_ms=LONG_MS, **request)
+        time.sleep(ABSENT_AFTER_S)
+        self.expect(self.leader.release(grant), "200")
+        self.assertEqual(self.leader.explain(self.name)["status"], "delayed")
+
 
 class Outages(ApiTest):
     def test_requests_that_got_503_are_withdrawn_and_count_until_then(self) -> None:
@@ -65,6 +79,20 @@ class Outages(ApiTest):
         cluster.nodes[leader].send_signal(signal.SIGCONT)
         caller.hold(name="b")  # This takes as many commits as the try would.
         self.expect_soon(lambda: caller.holders("a"), [])
+
+    def test_a_try_that_has_waited_in_a_frozen_node_does_not_take_the_lock_again(self) -> None:
+        cluster = Cluster(self, 3, "--election-timeout-min=4s", "--election-timeout-max=6s")
+        leader, follower, _ = cluster.roles()
+        frozen, other = self.caller(cluster, follower), self.caller(cluster, leader)
+        frozen.hold(name="before")
+        request = {"name": "a", "wait_ms": 0, "secret": new_secret()}
+        cluster.nodes[follower].send_signal(signal.SIGSTOP)
+        frozen.start_wait(**request).hang_up()
+        time.sleep(1.5)
+        self.expect(other.release(other.hold(**request)), "200")
+        cluster.nodes[follower].send_signal(signal.SIGCONT)
+        frozen.hold(name="after")  # This takes as many commits as the try would.
+        self.expect_soon(lambda: frozen.holders("a"), [])
 
 
 if __name__ == "__main__":

@@ -693,6 +693,22 @@ TEST_F(ApiOutage, ADelayedTryWhoseCallerHasLeftTakesNoLock) {
   EXPECT_EQ(Sessions(), 0u);
 }
 
+TEST_F(ApiOutage, ATryThatItsRetryHasOvertakenDoesNotTakeTheLockAgain) {
+  HttpCall& first = Long(leader_, kSecret);
+  Pass(10);  // the open
+  first.is_frozen = true;
+  HttpCall& retry = Long(leader_, kSecret);
+  ASSERT_EQ(Await(retry), 201);
+  Step(first);  // The acquire has a stale epoch.
+  Pass(10);
+  Step(first);
+  HangUp(first);
+  ASSERT_EQ(Await(Use(leader_, "release", retry)), 200);
+  first.is_frozen = false;
+  EXPECT_EQ(Await(first), 400);
+  EXPECT_EQ(Sessions(), 0u);
+}
+
 TEST_F(ApiOutage, AStopEndsTheWithdrawal) {
   Exchange& exchange = *FailAfterOpen(Long(leader_, kSecret)).exchange;
   ASSERT_FALSE(exchange.is_done());
