@@ -337,7 +337,7 @@ function persist(cluster, total, attempt) {
       const isDirect = tick % FETCH_EVERY !== 0, init = { ...cluster.init, isDirect };
       if (isDirect && init.dispatcher) continue;
       const probe = probes.get(cluster.endpoints), isFirst = probe?.tick !== tick;
-      if (probe && !isFirst && await meetsOutage(probe.result)) continue;
+      if (isDirect && probe && !isFirst && await meetsOutage(probe.result)) continue;
       result = attempt({ ...cluster, init, last: isDirect ? tick : tick / FETCH_EVERY }, RELEASE_MS / 4);
       if (isFirst) probes.set(cluster.endpoints, { tick, result });
     }
@@ -352,7 +352,7 @@ function giveBack(cluster, request, { lease, previous }, isUnused) {
 async function undo(cluster, body, grant) {
   if (grant) return giveBack(cluster, body, grant, true);
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
-  const total = hasDelay ? Math.max(cluster.ttl_ms, OUTAGE_MS) : Number(body.confirm_within_ms || cluster.ttl_ms);
+  const total = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
   if (hasDelay || total > CONFIRM_MS) await findNode(cluster, 0.75 * UNDO_MS);
   else if (!await isAnswered(cluster, total)) return;
   await persist(cluster, total, async (nodes, limit) => {

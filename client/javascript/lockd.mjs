@@ -379,9 +379,9 @@ function persist(cluster, total, attempt) {
       if (elapsed() >= total) return;
       const isDirect = tick % FETCH_EVERY !== 0, /** @type {RequestInit & Extras} */ init = {...cluster.init, isDirect};
       if (isDirect && init.dispatcher) continue;
-      // While the outage lasts, only one request of each round is sent.
+      // While the outage lasts, a direct round sends only one request. The other rounds let none starve.
       const probe = probes.get(cluster.endpoints), isFirst = probe?.tick !== tick;
-      if (probe && !isFirst && await meetsOutage(probe.result)) continue;
+      if (isDirect && probe && !isFirst && await meetsOutage(probe.result)) continue;
       result = attempt({...cluster, init, last: isDirect ? tick : tick / FETCH_EVERY}, RELEASE_MS / 4);
       if (isFirst) probes.set(cluster.endpoints, {tick, result});
     }
@@ -407,9 +407,10 @@ function giveBack(cluster, request, {lease, previous}, isUnused) {
  */
 async function undo(cluster, body, grant) {
   if (grant) return giveBack(cluster, body, grant, true);
-  // An unconfirmed lease soon expires anyway, but its delay would outlast it.
+  // An unconfirmed lease soon expires anyway, but its delay would outlast it. The retry can take the lock
+  // itself, so it does not continue for as long as a release.
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
-  const total = hasDelay ? Math.max(cluster.ttl_ms, OUTAGE_MS) : Number(body.confirm_within_ms || cluster.ttl_ms);
+  const total = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
   if (hasDelay || total > CONFIRM_MS) await findNode(cluster, 0.75 * UNDO_MS);
   else if (!await isAnswered(cluster, total)) return; // A retry whose reply is lost would only renew the lease.
   await persist(cluster, total, async (nodes, limit) => {

@@ -105,11 +105,11 @@ void Channel::WhenReadable(std::function<void()> done) {
                             [call = std::move(done)](boost::system::error_code) { call(); });
 }
 
-// Any output of the codec leaves with the next write.
 int64_t Channel::InputAgeMs() const {
   return sys::InputAgeMs(timed_->socket.native_handle());
 }
 
+// Any output of the codec leaves with the next write.
 bool Channel::ReadAvailable(std::string* plaintext) {
   ReadBuffer buffer{};
   boost::system::error_code error;

@@ -336,7 +336,7 @@ class Example(SharedClusterTest):
             os.uptime = () => uptime() + skipped / 1000;
             cluster.send = async (url, init) => {
               if (!url.endsWith("/release") || retries.length === 2) return fetch(url, {...init, body: init.body?.replace(":10000,", ":3600000,")});
-              if ("isDirect" in init) retries.push(performance.now());
+              if (init.isDirect) retries.push(performance.now());
               skipped += 5000;
               return new Response("", {status: 503});
             };
@@ -359,7 +359,7 @@ class Example(SharedClusterTest):
               throw new Error("the reply was lost");
             });
             await assert.rejects(withLock(cluster, {name, at_least_ms: 3_600_000}, assert.fail, cancel.signal));
-            process.on("exit", () => assert.deepEqual(waits.slice(0, 2), [0, 1]));
+            process.on("exit", () => assert.deepEqual([waits[0], waits.at(-1)], [0, 1]));
         """))
         self.assertEqual(self.leader.explain(self.name)["status"], "free")
 

@@ -114,9 +114,13 @@ class Network:
         Their descriptors stay in use, because the event loop of eventlet still watches them.
         """
         for transport in self._transports.values():
-            if transport.socket:
+            if not transport.socket:
+                continue
+            try:
                 with socket.socket() as unconnected:
                     os.dup2(unconnected.fileno(), transport.socket.fileno(), inheritable=False)
+            except OSError:  # The process has no descriptor left.
+                transport.socket.close()
 
     def _report_verdicts(self, now: float) -> None:
         outputs = self._machine.outputs

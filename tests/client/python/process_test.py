@@ -246,6 +246,14 @@ class ProcessTest(unittest.TestCase):
                         print(os.waitpid(child, 0)[1], lock.held)
                     """, before_import=patch), "0 True\n")
 
+    def test_a_fork_without_a_free_descriptor_reports_no_error(self) -> None:
+        self.assertEqual(self.run_script("""
+            import os, resource
+            client.get("connected")
+            resource.setrlimit(resource.RLIMIT_NOFILE, (os.dup(2) + 1,) * 2)
+            print(os.waitpid(os.fork() or os._exit(0), 0)[1])
+            """), "0\n")
+
     def test_a_system_without_linux_clocks_poll_and_fork(self) -> None:
         output = self.run_script("print(client.lock('windows').remaining)", before_import=textwrap.dedent("""
             import os, select, time
