@@ -33,6 +33,8 @@ list(TRANSFORM objects REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")
 add_library(lockd_client_library ${objects})
 add_library(lockd::client ALIAS lockd_client_library)
 set_target_properties(${parts} PROPERTIES POSITION_INDEPENDENT_CODE ON)
+# In position-independent code, g++ otherwise inlines none of the state machine's many small functions.
+target_compile_options(lockd_session_fsm PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
 set_target_properties(lockd_client_library PROPERTIES
   OUTPUT_NAME lockd_client EXPORT_NAME client LINKER_LANGUAGE CXX
   VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
