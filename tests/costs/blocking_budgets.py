@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Compares the system calls and context switches of the blocking C++ API with budgets. See budgets.py."""
+import os
 import subprocess
 import unittest
 
@@ -12,6 +13,9 @@ BUDGETS = {"session": (19, 7), "mutex": (21, 7)}
 CYCLES = 100
 # Under strace, a node on the same machine can reply before the caller has begun to wait.
 ROUND_TRIP = 0.005
+# Asio wakes its loop while it holds a mutex. If the loop then runs at once, it blocks a second time, so the number of
+# switches would depend on the scheduler. With one processor and this policy, a woken thread waits for its turn.
+IN_TURN = ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0))), "chrt", "--batch", "0"]
 
 
 class BlockingBudgets(unittest.TestCase):
@@ -33,7 +37,7 @@ class BlockingBudgets(unittest.TestCase):
         for api, (calls_max, switches_max) in BUDGETS.items():
             # A stall of the machine only adds to a count.
             one, more = (min(self.calls(api, cycles) for _ in range(3)) for cycles in (1, 1 + CYCLES))
-            switches = min(float(self.run_cycles(api, CYCLES).split()[0]) for _ in range(3))
+            switches = min(float(self.run_cycles(api, CYCLES, *IN_TURN).split()[0]) for _ in range(3))
             for what, counted, budget in (("system calls", (more - one) / CYCLES, calls_max),
                                           ("context switches", switches, switches_max)):
                 print(f"{counted:10.1f} of {budget:8}  blocking {api}, {what} a cycle", flush=True)
