@@ -10,6 +10,7 @@ from collections.abc import Sequence
 import forwarder
 
 from . import api_ports
+from .priority import with_nice_value
 
 _mutex = threading.Lock()
 
@@ -17,8 +18,9 @@ _mutex = threading.Lock()
 @functools.cache
 def _server() -> "subprocess.Popen[str]":
     """Starts the process that runs all proxies. In the runner, they would wait for the GIL behind many threads."""
-    server = subprocess.Popen([sys.executable, forwarder.__file__], stdin=subprocess.PIPE,
-                              stdout=subprocess.PIPE, text=True, bufsize=1, start_new_session=True)
+    # They stand for the network. With the share of one client, they would stall whenever the nodes are busy.
+    command = with_nice_value(-15, [sys.executable, forwarder.__file__])
+    server = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
     atexit.register(server.communicate)
     return server
 
