@@ -22,6 +22,8 @@ constexpr Time kClusterOutage = 3 * kSeconds;
 constexpr Time kFarLatency = 25 * kMillis;
 constexpr Time kSlowLatency = 150 * kMillis;
 constexpr Time kSettlingTime = 25 * kSeconds;
+// A node that has repeatedly been a slow leader ranks below a distant one for up to this long.
+constexpr Time kSlownessMemory = 600 * kSeconds;
 
 }  // namespace
 
@@ -65,8 +67,13 @@ void SingleFaults::Demand() {
     LimitHandshakes(Kind::kNoLeader, 6);
     return;
   }
+  int slowdowns = 0;
   for (int i = 0; i < kFaultsPerSeed; ++i) {
-    Survive(static_cast<Kind>(run_.random.Below(static_cast<uint64_t>(Kind::kCount))));
+    const auto kind = static_cast<Kind>(run_.random.Below(static_cast<uint64_t>(Kind::kCount)));
+    if (kind == Kind::kSlowLeaders) ++slowdowns;
+    const bool needs_near_successor = kind == Kind::kRestart && special_ == Special::kFar;
+    if (needs_near_successor && slowdowns > 1) run_.Wait(kSlownessMemory);
+    Survive(kind);
   }
 }
 
