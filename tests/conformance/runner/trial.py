@@ -22,6 +22,7 @@ from .clusters import start_proxy
 from .episodes import DEFAULT_TTL, LONG, Episode, Fault, Setup, excused_routes, nodes_of
 from .hosts import PREFIX, PRINCIPAL, Hosts, outside
 from .locks import Lock
+from .priority import set_nice_value_of_session, with_nice_value
 from .verdicts import TIMEOUT, Rule, Violation, poll, sleep_until
 from .wall_clock import WallClock
 from .workers import History, Loss, Worker
@@ -112,7 +113,8 @@ class Trial:
         self._proxies = [start_proxy(scope, endpoint, 0) for endpoint in cluster.endpoints]
         address = nodes.free_address(scope)
         self._balancer = TcpBalancer(scope, address, api_ports.reserve(scope, address) or "", cluster.endpoints,
-                                     [api_ports.address_of(each) for each in cluster.endpoints], cluster.sites, checks)
+                                     [api_ports.address_of(each) for each in cluster.endpoints], cluster.sites, checks,
+                                     launcher=with_nice_value(-15, []))
         self._endpoints = {"direct": [cluster.named(each, node) for node, each in enumerate(cluster.endpoints)],
                            "relay": [cluster.named(proxy.address, node) for node, proxy in enumerate(self._proxies)]}
         self._adapters: dict[tuple[str, bool], Adapter] = {}
@@ -124,6 +126,8 @@ class Trial:
                 if key not in self._adapters:
                     self._adapters[key] = Adapter(name, outside(command) if key[1] else command)
                     scope.addCleanup(self._adapters[key].stop)
+                    if name == "lockctl":  # Its jobs have the least time, and would all share one client's part of a core.
+                        set_nice_value_of_session(-10, self._adapters[key].pid)
                 self._users.append((self._adapters[key], route))
 
     def start_holders(self) -> None:

@@ -55,7 +55,7 @@ class TcpBalancer:
     """
 
     def __init__(self, test: unittest.TestCase, address: str, api_address: str, endpoints: Sequence[str],
-                 apis: Sequence[str], sites: Sequence[str], checks: str = "shipped") -> None:
+                 apis: Sequence[str], sites: Sequence[str], checks: str = "shipped", launcher: Sequence[str] = ()) -> None:
         self.address = address
         text = (_EXAMPLES / "haproxy-tcp.cfg").read_text()
         text = re.sub(r"(.* node1 .*\n)(.* node\d .*\n)+", lambda match: "".join(
@@ -71,13 +71,14 @@ class TcpBalancer:
                       f"10.0.0.{number}:7420": endpoint, f"10.0.0.{number}:7423": api}
         self._folder = Path(test.enterContext(tempfile.TemporaryDirectory()))
         (self._folder / "config").write_text(re.sub("|".join(map(re.escape, words)), lambda match: words[match[0]], text))
-        self.process = _start(test, "haproxy", self._folder, address)
+        self.process = _start(test, "haproxy", self._folder, address, launcher)
 
     def log(self) -> str:
         return (self._folder / "log").read_text()
 
 
-def _start(test: unittest.TestCase, kind: str, folder: Path, address: str) -> "subprocess.Popen[bytes]":
+def _start(test: unittest.TestCase, kind: str, folder: Path, address: str,
+           launcher: Sequence[str] = ()) -> "subprocess.Popen[bytes]":
     """Starts the proxy with the file `config` in the folder, and waits until it listens at the address."""
     def listens() -> bool:
         host, port = address.split(":")
@@ -88,7 +89,7 @@ def _start(test: unittest.TestCase, kind: str, folder: Path, address: str) -> "s
     assert set(re.findall(r"\d+\.\d+\.\d+\.\d+", text)) == {"127.0.0.1"}, text
     flags = ["-e", "stderr", "-g", "daemon off;", "-c"] if kind == "nginx" else ["-db", "-f"]
     with open(folder / "log", "wb") as log:
-        process = subprocess.Popen([f"/usr/sbin/{kind}", *flags, folder / "config"], stdout=log, stderr=log)
+        process = subprocess.Popen([*launcher, f"/usr/sbin/{kind}", *flags, folder / "config"], stdout=log, stderr=log)
     test.addCleanup(process.wait)
     test.addCleanup(process.terminate)
     nodes.eventually(lambda: process.poll() is not None or listens())
