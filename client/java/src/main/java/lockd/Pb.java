@@ -12,6 +12,7 @@ interface Pb {
   interface LeaderHint { int NODE_ID = 1, CLIENT_ADDRESS = 2; }
   interface Stamp { int APPLIED_INDEX = 2, CLUSTER_TIME_MS = 3; }
   interface Error { int CODE = 1, MESSAGE = 2, LEADER = 3, RETRY_AFTER_MS = 4, LIMIT_NAME = 45; }
+  interface Reason { int CODE = 1, MESSAGE = 2; }
   interface OpenSessionRequest { int NONCE = 1, TTL_MS = 2, GRACE_MS = 3, OWNER_ID = 4; }
   interface OpenSessionReply { int STAMP = 1, SESSION_ID = 2, EPOCH = 3; }
   interface AttachSessionRequest { int SESSION_ID = 1, NONCE = 2; }

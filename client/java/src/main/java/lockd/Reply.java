@@ -79,7 +79,7 @@ sealed interface Reply {
     if (isError) return error(it);
     return switch (opcode) {
       case Frame.HELLO -> hello(it);
-      case Frame.REASON -> error(it); // A Reason has the first two fields of an Error.
+      case Frame.REASON -> new Failure(it.number(Pb.Reason.CODE), it.text(Pb.Reason.MESSAGE), "", 0, false);
       case Frame.NOT_LEADER -> new Failure(Failure.NOT_LEADER, "the node is no longer the leader",
           it.message(Pb.NotLeader.LEADER).text(Pb.LeaderHint.CLIENT_ADDRESS), 0, false);
       case Frame.OPEN -> new Renewal(it.id(Pb.OpenSessionReply.SESSION_ID), it.number(Pb.OpenSessionReply.EPOCH),

@@ -94,6 +94,12 @@ public class SchemaTest {
   }
 
   @Test
+  public void aReasonMayHaveACause() throws IOException {
+    assertReply(new Reply.Failure(Reply.Failure.UNAVAILABLE, "m", "", 0, false), Frame.REASON, "Reason",
+        "code: ERROR_CODE_UNAVAILABLE message: 'm' cause: 1");
+  }
+
+  @Test
   public void repliesAboutLocks() throws IOException {
     assertReply(granted(0, 0), Frame.ACQUIRE, "AcquireReply", GRANT);
     assertReply(granted(1, 2), Frame.OUTCOME, "AcquireOutcome", OUTCOME);
