@@ -89,13 +89,14 @@ public final class Election {
   }
 
   /**
-   * {@return the current leader, if there is one} The read is linearizable.
+   * {@return the current leader, if there is one} The read is linearizable. A revoked leader is reported until it
+   * confirms the loss or its TTL ends.
    *
    * @throws InterruptedException if the thread is interrupted
    * @throws LockdException if the read fails
    */
   public Optional<Leader> leader() throws InterruptedException {
-    return leaderOf(engine.readLock(request, engine.settings.timeout()));
+    return engine.readLock(request, engine.settings.timeout()).leader();
   }
 
   /**
@@ -109,7 +110,7 @@ public final class Election {
   public void observe(Consumer<Optional<Leader>> observer) throws InterruptedException {
     for (Optional<Leader> known = null; !Thread.interrupted(); ) {
       Reply.State state = engine.readLock(request, Clock.NEVER);
-      Optional<Leader> leader = leaderOf(state);
+      Optional<Leader> leader = state.leader();
       if (!leader.equals(known)) observer.accept(leader);
       known = leader;
       awaitEvent(state.index());
@@ -125,11 +126,6 @@ public final class Election {
     } catch (LockdException e) {
       if (e.reason() != LockdException.Reason.UNAVAILABLE) throw e;
     }
-  }
-
-  private static Optional<Leader> leaderOf(Reply.State state) {
-    return state.lock().holders().stream().filter(holder -> holder.mode() == LockInfo.Mode.EXCLUSIVE).findFirst()
-        .map(holder -> new Leader(holder.value(), holder.owner(), holder.token()));
   }
 
   /** With a thread of its own, the interrupt for a loss cannot be mistaken for one from the application. */

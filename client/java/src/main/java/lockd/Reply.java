@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.net.ProtocolException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 
 /** The messages that a node sends. */
 sealed interface Reply {
@@ -68,7 +69,8 @@ sealed interface Reply {
 
   record Ended(long sessionId, boolean isByOperator) implements Reply {}
 
-  record State(LockInfo lock, long index) implements Reply {}
+  /** A revoked hold is not among the holders, but it still leads, because its work may be running. */
+  record State(LockInfo lock, Optional<Election.Leader> leader, long index) implements Reply {}
 
   record Members(List<String> addresses) implements Reply {}
 
@@ -97,7 +99,7 @@ sealed interface Reply {
       case Frame.HOLD_MARKED -> new Marked(it.id(Pb.HoldMarked.SESSION_ID), revoked(it.message(Pb.HoldMarked.MARKS)));
       case Frame.SESSION_ENDED -> new Ended(it.id(Pb.SessionEnded.SESSION_ID),
           it.number(Pb.SessionEnded.REASON) == Pb.SessionEndReason.REVOKED);
-      case Frame.GET_LOCK -> new State(lockInfo(it.message(Pb.GetLockReply.LOCK)),
+      case Frame.GET_LOCK -> state(it.message(Pb.GetLockReply.LOCK),
           it.message(Pb.GetLockReply.STAMP).number(Pb.Stamp.APPLIED_INDEX));
       case Frame.STATUS -> members(it);
       case Frame.PING -> new Pinged((it.number(Pb.PingReply.WAITER_INTERVAL_MS) & 0xFFFFFFFFL) * Clock.MILLISECOND);
@@ -170,24 +172,33 @@ sealed interface Reply {
     return it.message(stampField).number(Pb.Stamp.CLUSTER_TIME_MS);
   }
 
-  private static LockInfo lockInfo(Fields lock) throws IOException {
+  private static State state(Fields lock, long index) throws IOException {
     List<Fields> holds = lock.messages(Pb.LockRecord.HOLDS);
     List<LockInfo.Holder> holders = new ArrayList<>();
     if (holds.isEmpty() && lock.number(Pb.LockRecord.TOKEN) != 0) { // Nodes before 0.2.0 list no holds.
       holders.add(new LockInfo.Holder("", lock.text(Pb.LockRecord.OWNER_ID), lock.id(Pb.LockRecord.TOKEN),
           LockInfo.Mode.EXCLUSIVE, 0));
     }
+    List<LockInfo.Holder> withRevoked = new ArrayList<>(holders);
     boolean isDelayed = false;
-    LockInfo.Mode[] modes = LockInfo.Mode.values();
     for (Fields hold : holds) {
-      if (hold.number(Pb.HoldRecord.IS_CLOSED) != 0 || hold.number(Pb.HoldRecord.IS_REVOKED) != 0) {
-        isDelayed = true;
-      } else if (hold.number(Pb.HoldRecord.TOKEN) != 0) { // Otherwise it is a reservation.
-        holders.add(new LockInfo.Holder(hold.text(Pb.HoldRecord.VALUE), hold.text(Pb.HoldRecord.OWNER_ID),
-            hold.id(Pb.HoldRecord.TOKEN), modes[hold.choice(Pb.HoldRecord.MODE, modes.length) - 1],
-            (int) hold.number(Pb.HoldRecord.PERMITS)));
-      }
+      boolean isClosed = hold.number(Pb.HoldRecord.IS_CLOSED) != 0;
+      boolean isRevoked = hold.number(Pb.HoldRecord.IS_REVOKED) != 0;
+      isDelayed |= isClosed || isRevoked;
+      if (isClosed || hold.number(Pb.HoldRecord.TOKEN) == 0) continue; // A reservation has no token.
+      LockInfo.Holder holder = holder(hold);
+      withRevoked.add(holder);
+      if (!isRevoked) holders.add(holder);
     }
-    return new LockInfo(List.copyOf(holders), lock.number(Pb.LockRecord.WAITERS), isDelayed);
+    Optional<Election.Leader> leader = withRevoked.stream().filter(each -> each.mode() == LockInfo.Mode.EXCLUSIVE)
+        .findFirst().map(each -> new Election.Leader(each.value(), each.owner(), each.token()));
+    return new State(new LockInfo(List.copyOf(holders), lock.number(Pb.LockRecord.WAITERS), isDelayed), leader, index);
+  }
+
+  private static LockInfo.Holder holder(Fields hold) throws IOException {
+    LockInfo.Mode[] modes = LockInfo.Mode.values();
+    return new LockInfo.Holder(hold.text(Pb.HoldRecord.VALUE), hold.text(Pb.HoldRecord.OWNER_ID),
+        hold.id(Pb.HoldRecord.TOKEN), modes[hold.choice(Pb.HoldRecord.MODE, modes.length) - 1],
+        (int) hold.number(Pb.HoldRecord.PERMITS));
   }
 }

@@ -22,6 +22,7 @@ import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Random;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -167,8 +168,10 @@ public class FrameTest {
   }
 
   private static Reply held(String value, long token, LockInfo.Mode mode, long waiters) {
+    Optional<Election.Leader> leader =
+        mode == LockInfo.Mode.EXCLUSIVE ? Optional.of(new Election.Leader(value, "host-a/4711", token)) : Optional.empty();
     return new Reply.State(
-        new LockInfo(List.of(new LockInfo.Holder(value, "host-a/4711", token, mode, 0)), waiters, false), 1042);
+        new LockInfo(List.of(new LockInfo.Holder(value, "host-a/4711", token, mode, 0)), waiters, false), leader, 1042);
   }
 
   private static byte[] head(long sequence) {

@@ -91,6 +91,25 @@ public class LockdClientTest {
   }
 
   @Test
+  public void aRevokedLeaderIsReportedUntilItResigns() throws Exception {
+    node.start();
+    Election election = other.election("primary");
+    try (Hold term = client.election("primary").campaign("v")) {
+      node.lockctl("unlock", "primary");
+      assertTrue(term.awaitEnd(LONG));
+      Optional<Election.Leader> revoked = Optional.of(new Election.Leader("v", "test", term.token()));
+      assertEquals(revoked, election.leader());
+      List<Optional<Election.Leader>> seen = new ArrayList<>();
+      assertThrows(InterruptedException.class, () -> election.observe(leader -> {
+        seen.add(leader);
+        term.closeAsync();
+        if (leader.isEmpty()) Thread.currentThread().interrupt();
+      }));
+      assertEquals(List.of(revoked, Optional.empty()), seen);
+    }
+  }
+
+  @Test
   public void onlyAnExclusiveHolderLeads() throws Exception {
     node.start();
     try (Hold hold = client.acquire(exclusive("a").withValue("v").and(exclusive("z")).and(exclusive("m")))) {

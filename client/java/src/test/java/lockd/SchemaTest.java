@@ -20,6 +20,7 @@ import java.lang.reflect.Modifier;
 import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import lockd.Reply.Result;
 import org.junit.BeforeClass;
 import org.junit.Test;
@@ -117,7 +118,8 @@ public class SchemaTest {
     assertReply(new Reply.Released(false), Frame.RELEASE, "ReleaseReply", "result: RELEASE_RESULT_STALE");
     List<LockInfo.Holder> holders = List.of(new LockInfo.Holder("", "", 4, LockInfo.Mode.SHARED, 0),
         new LockInfo.Holder("v", "o", 3, LockInfo.Mode.EXCLUSIVE, 0));
-    assertReply(new Reply.State(new LockInfo(holders, 0, true), 0), Frame.GET_LOCK, "GetLockReply",
+    Optional<Election.Leader> revoked = Optional.of(new Election.Leader("", "", 2));
+    assertReply(new Reply.State(new LockInfo(holders, 0, true), revoked, 0), Frame.GET_LOCK, "GetLockReply",
         "lock { holds { token: 1 mode: 1 is_closed: true } holds { token: 2 mode: 1 is_revoked: true } "
         + "holds { owner_id: 'reserved' mode: 1 } holds { token: 4 mode: LOCK_MODE_SHARED } "
         + "holds { token: 3 mode: LOCK_MODE_EXCLUSIVE owner_id: 'o' value: 'v' } }");
