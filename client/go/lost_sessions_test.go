@@ -1,6 +1,7 @@
 package lockd
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -51,6 +52,26 @@ func TestNothingIsGivenBackToAnOldNodeOrBeforeTheDeadline(t *testing.T) {
 	receive(t, lock.Context().Done())
 	node.suspend(node.client.config.TTL)
 	expect(t, lock.Unlock(), ErrLost)
+	expectGivenBack(t, node, 0)
+}
+
+func TestGrantMissedInAnOutageIsUnusedDespiteAnEarlierHold(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, atLevelSix())
+	expect(t, hold(t, node.client, "earlier").Unlock())
+	node.setScript(atLevelSix().and(always[*pb.AcquireRequest](hangUp)).and(always[*pb.AttachSessionRequest](hangUp)))
+	ctx, cancel := context.WithCancel(background)
+	defer cancel()
+	result := make(chan error, 1)
+	go func() { result <- errorOf(node.client.Lock(ctx, "a", AtLeast(time.Hour))) }()
+	received[*pb.AttachSessionRequest](t, node, 1)
+	node.suspend(node.client.config.TTL)
+	cancel()
+	expect(t, receive(t, result), context.Canceled)
+	node.setScript(atLevelSix()) // The repeated acquire gets the grant of its first copy.
+	if release := received[*pb.ReleaseRequest](t, node, 2)[1]; string(release.Name) != "a" || !release.IsUnused {
+		t.Error(release)
+	}
 	expectGivenBack(t, node, 0)
 }
 

@@ -283,6 +283,21 @@ class CoreTest(unittest.TestCase):
         self.do(Release(hold), TTL)
         self.assertEqual((hold.was_taken_away, self.sent(wire.ABANDON)), (True, []))
 
+    def test_a_grant_that_was_missed_in_an_outage_is_unused_despite_an_earlier_hold(self) -> None:
+        self.start_at_level_six()
+        self.do(Release(self.acquire()))
+        self.nodes["a"][wire.ACQUIRE] = QUEUED
+        waiter = self.acquire(wait=2 * TTL, at_least_ms=3_600_000)
+        script = self.nodes.pop("a")
+        self.run_for(4 * TTL)
+        self.assert_fails(waiter, lockd.Unavailable, "unavailable")
+        outcome = pb.AcquireOutcome(result=pb.ACQUIRE_RESULT_GRANTED, grant=pb.Grant(token=43))
+        script[wire.CANCEL] = pb.CancelReply(result=pb.CANCEL_RESULT_TOO_LATE, outcome=outcome)
+        self.nodes["a"], self.requests = script, []
+        self.run_for(2)
+        self.assertEqual([(each.token, each.is_unused) for each in self.sent(wire.RELEASE)], [(43, True)])
+        self.assertEqual((len(self.sent(wire.CLOSE)), self.sent(wire.ABANDON)), (1, []))
+
     def test_an_idle_client_delivers_its_release_after_a_long_outage(self) -> None:
         hold = self.acquire()
         self.nodes.clear()

@@ -122,6 +122,28 @@ public class LockdClientTest {
   }
 
   @Test
+  public void aGrantThatWasMissedInAnOutageIsUnusedDespiteAnEarlierHold() throws Exception {
+    AtomicLong slept = new AtomicLong();
+    Clock clock = new Clock(System::nanoTime, () -> System.nanoTime() + slept.get(), () -> -1);
+    try (Relay relay = new Relay(node.port);
+        LockdClient cutOff = node.client(clock).endpoints(relay.endpoint()).build()) {
+      node.start("--client-advertise=" + relay.endpoint());
+      cutOff.acquire("earlier").close();
+      Hold blocker = other.acquire("a");
+      CompletableFuture<Hold> request = cutOff.acquireAsync(exclusive("a").withAtLeast(Duration.ofHours(23)));
+      node.awaitWaiters("a", 1);
+      relay.dropReplies();
+      blocker.close();
+      slept.set(2 * LONG.toNanos());
+      assertTrue(request.cancel(false));
+      relay.reset();
+      try (Hold next = other.acquire(exclusive("a"), LONG)) {
+        assertEquals(Hold.Previous.RELEASED, next.previous());
+      }
+    }
+  }
+
+  @Test
   public void aTryAfterACancelledRequestFindsTheLockFree() throws Exception {
     node.start();
     for (int round = 0; round < 20; round++) {
