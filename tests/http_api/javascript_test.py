@@ -349,6 +349,33 @@ class Example(SharedClusterTest):
             assert(retries[1] - retries[0] > 50, "two releases have retried together");
         """, ttl_ms=10_000))
 
+    def test_a_release_that_keeps_failing_does_not_starve_another(self) -> None:
+        """Only failed releases advance the clock, which always stands 50 ms before a round of retries."""
+        self.finish(self.start("""
+            import {setTimeout} from "node:timers/promises";
+            const leases = new Set(), outage = new AbortController(), bothSent = once(outage.signal, "abort");
+            let now = 2950, stuck, rounds = 0, isOtherReleased = false;
+            setClocks(() => now);
+            bothSent.then(() => now += 12_000);
+            cluster.send = async (url, init) => {
+              if (!url.endsWith("/release")) return fetch(url, init);
+              if (!("isDirect" in init)) { // Both releases move to the background together.
+                if (leases.add(init.body).size === 2) outage.abort();
+                await bothSent;
+              } else if (init.body === (stuck ??= init.body)) {
+                now += 3000;
+                rounds++;
+              } else {
+                isOtherReleased = true;
+                return new Response("{}");
+              }
+              return new Response("", {status: 503});
+            };
+            await Promise.all([1, 2].map((number) => withLock(cluster, {name: name + number}, () => {})));
+            while (!isOtherReleased && rounds < 12) await setTimeout(10);
+            assert(isOtherReleased, "only the failing release was retried");
+        """))
+
     def test_the_undo_of_a_request_with_a_delay_is_a_wait(self) -> None:
         """A node withdraws a wait at any hang-up, so an attempt that another has overtaken cannot take the lock again."""
         self.finish(self.start("""
