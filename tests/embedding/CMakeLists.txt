@@ -9,7 +9,11 @@ lockd_test(embedding_test LABEL e2e TIMEOUT 1200 SLOW "*"
 target_compile_definitions(embedding_test PRIVATE LOCKD_CMAKE="${CMAKE_COMMAND}"
   LOCKD_BUILD_DIR="${PROJECT_BINARY_DIR}" LOCKD_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
   LOCKD_CXX="${CMAKE_CXX_COMPILER}" LOCKD_CXX_LAUNCHER="$<$<BOOL:${CCACHE_PROGRAM}>:${CCACHE_PROGRAM}>")
-add_dependencies(embedding_test lockd lockctl lockbench wal_dump lockd_client_library)
+add_dependencies(embedding_test lockd lockctl lockbench wal_dump lockd_client_library lockd_testing_library)
+
+# Builds program/with_fake_cluster.cc, with clang too.
+lockd_python_test(installed e2e-slow NEEDS clang++-14)
+set_property(TEST embedding/installed APPEND PROPERTY ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER}")
 
 lockd_script_test(embedding/pods e2e-slow
   unshare --mount --net ${CMAKE_CURRENT_SOURCE_DIR}/pods_on_host.sh $<TARGET_FILE_DIR:lockd> NEEDS namespaces python3-yaml)

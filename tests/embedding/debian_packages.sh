@@ -31,6 +31,9 @@ inside sh -c 'gcc -std=c99 /tmp/processes.c -o /tmp/c_program $(pkg-config --cfl
 inside sh -c "${install[*]} g++ pkg-config /tmp/lockd-client-dev_*.deb"
 # shellcheck disable=SC2016
 inside sh -c 'cd /tmp/program && g++ -std=c++20 -I. main.cc -o program $(pkg-config --cflags --libs lockd)'
+inside sh -c "${install[*]} /tmp/lockd-testing-dev_*.deb"
+# shellcheck disable=SC2016
+inside sh -c 'cd /tmp/program && g++ -std=c++20 with_fake_cluster.cc $(pkg-config --cflags --libs lockd-testing) && ./a.out'
 inside sh -c "${install[*]} /tmp/python3-lockd_*.deb"
 
 # Start the unit as systemd would. It uses the default ports, so it gets its own network namespace.

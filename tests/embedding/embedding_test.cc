@@ -173,7 +173,7 @@ TEST(Install, EachComponentHasItsOwn) {
     EXPECT_THAT(tools, HasSubstr(file));
   }
   EXPECT_THAT(tools, ::testing::Not(HasSubstr("bin/lockd\n")));
-  EXPECT_THAT(files("client"), ::testing::Not(HasSubstr("bin/")));
+  EXPECT_THAT(files("client"), ::testing::Not(::testing::ContainsRegex("bin/|testing")));
 }
 
 // Simulates the state after tools/run, which builds only three programs.
@@ -191,8 +191,9 @@ TEST(Install, BuildsWhatIsMissing) {
   }
   Install(build, build / "prefix");
   const std::string files = FilesIn(build / "prefix");
-  for (const char* file : {"bin/lockd\n", "bin/lockctl\n", "bin/lockbench\n", "bin/wal_dump\n",
-                           "/liblockd_client.a\n", "/lockd-config.cmake\n"}) {
+  for (const char* file :
+       {"bin/lockd\n", "bin/lockctl\n", "bin/lockbench\n", "bin/wal_dump\n", "/liblockd_client.a\n",
+        "/liblockd_testing.a\n", "/lockd-config.cmake\n"}) {
     EXPECT_THAT(files, HasSubstr(file));
   }
   // Only the Debian packages need these, and building them starts with a download.

@@ -9,12 +9,15 @@
 #            lib/cmake/lockd/    for find_package(lockd): the target lockd::client
 #            lib/pkgconfig/      lockd.pc
 #            include/lockd/      the headers (LockdHeaders.cmake)
+#   testing  lib/                liblockd_testing.a, with lockd-testing.pc and the target lockd::testing; needs `client`
+#            include/lockd/      testing/
 #   c        lib/                liblockd-c.so, with lockd-c.pc and cmake/lockd-c/ for the target lockd::c
 #            include/lockd/      lockd.h
 #
 # Nothing need be built before: `cmake --install` and cpack build what they install.
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
+include(LockdVersions)
 
 # `--target install` and cpack would build everything first, tests included.
 set(CMAKE_SKIP_INSTALL_ALL_DEPENDENCY ON)
@@ -39,10 +42,12 @@ install(TARGETS lockd_client_library EXPORT lockd COMPONENT client)
 
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/lockd)
 install(EXPORT lockd NAMESPACE lockd:: FILE lockd-targets.cmake DESTINATION ${package_dir} COMPONENT client)
+lockd_abseil_version(abseil_version)
+lockd_protobuf_version(protobuf_version)
 configure_file(${CMAKE_CURRENT_LIST_DIR}/lockd-config.cmake.in ${PROJECT_BINARY_DIR}/lockd-config.cmake @ONLY)
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/lockd-config-version.cmake COMPATIBILITY SameMajorVersion)
 install(FILES ${PROJECT_BINARY_DIR}/lockd-config.cmake ${PROJECT_BINARY_DIR}/lockd-config-version.cmake
-  DESTINATION ${package_dir} COMPONENT client)
+  ${CMAKE_CURRENT_LIST_DIR}/LockdVersions.cmake DESTINATION ${package_dir} COMPONENT client)
 
 # A static library does not know what it needs: whoever links it does.
 set(requires "absl_any_invocable, absl_status, absl_statusor, absl_strings")
@@ -56,7 +61,6 @@ file(RELATIVE_PATH up /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
 configure_file(${CMAKE_CURRENT_LIST_DIR}/lockd.pc.in ${PROJECT_BINARY_DIR}/lockd.pc @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/lockd.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT client)
 
-# lockd::testing contains the server, and is only available from a source tree.
 install(DIRECTORY ${LOCKD_CLIENT_INCLUDE_DIR}/lockd DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT client
   PATTERN testing EXCLUDE PATTERN lockd.h EXCLUDE)
 foreach(header IN LISTS LOCKD_SHARED_HEADERS)
@@ -65,6 +69,21 @@ foreach(header IN LISTS LOCKD_SHARED_HEADERS)
     COMPONENT client)
 endforeach()
 install(DIRECTORY ${LOCKD_OLD_INCLUDE_DIR} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/lockd COMPONENT client)
+
+# lockd::testing contains much of the server. A build without the programs installs it only on request.
+set(on_request "")
+if(NOT LOCKD_BUILD_PROGRAMS)
+  set(on_request EXCLUDE_FROM_ALL)
+endif()
+lockd_build_first(testing lockd_testing_library ${on_request})
+install(TARGETS lockd_testing_library EXPORT lockd-testing ARCHIVE COMPONENT testing ${on_request})
+install(EXPORT lockd-testing NAMESPACE lockd:: FILE lockd-testing-targets.cmake DESTINATION ${package_dir}
+  COMPONENT testing ${on_request})
+configure_file(${CMAKE_CURRENT_LIST_DIR}/lockd-testing.pc.in ${PROJECT_BINARY_DIR}/lockd-testing.pc @ONLY)
+install(FILES ${PROJECT_BINARY_DIR}/lockd-testing.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig
+  COMPONENT testing ${on_request})
+install(DIRECTORY ${LOCKD_CLIENT_INCLUDE_DIR}/lockd/testing DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/lockd
+  COMPONENT testing ${on_request})
 
 get_target_property(c_abi_version lockd_c_library SOVERSION)
 set(c_soname liblockd-c.so.${c_abi_version})

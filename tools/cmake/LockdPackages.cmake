@@ -2,6 +2,7 @@
 #
 #   lockd              the programs, the manual, systemd units for the node and its backups, sample configurations
 #   lockd-client-dev   the C++ client library
+#   lockd-testing-dev  its FakeCluster, for unit tests
 #   liblockd-c1        the C library, with private copies of protobuf and Abseil
 #   liblockd-c-dev     its header
 #   python3-lockd      the client in Python
@@ -27,10 +28,12 @@ foreach(package libabsl-dev libprotobuf-dev)
   install(FILES ${PROJECT_BINARY_DIR}/client/c/private_copies/sources/${package}/debian/copyright RENAME ${package}
     DESTINATION share/doc/liblockd-c${c_abi_version}/licenses COMPONENT c_runtime EXCLUDE_FROM_ALL)
 endforeach()
-foreach(package lockd lockd-client-dev liblockd-c${c_abi_version} liblockd-c-dev python3-lockd)
+foreach(package lockd lockd-client-dev lockd-testing-dev liblockd-c${c_abi_version} liblockd-c-dev python3-lockd)
   set(component service)
   if(package STREQUAL "lockd-client-dev")
     set(component client_licence)
+  elseif(package STREQUAL "lockd-testing-dev")
+    set(component testing_licence)
   elseif(package STREQUAL "liblockd-c${c_abi_version}")
     set(component c_runtime)
   elseif(package STREQUAL "liblockd-c-dev")
@@ -50,13 +53,15 @@ set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_VERBATIM_VARIABLES ON)
 
-set(CPACK_COMPONENTS_ALL server tools service client client_licence c_runtime c_development python)
+set(CPACK_COMPONENTS_ALL server tools service client client_licence testing testing_licence c_runtime c_development python)
 set(CPACK_COMPONENTS_GROUPING ONE_PER_GROUP)
 set(CPACK_COMPONENT_SERVER_GROUP lockd)
 set(CPACK_COMPONENT_TOOLS_GROUP lockd)
 set(CPACK_COMPONENT_SERVICE_GROUP lockd)
 set(CPACK_COMPONENT_CLIENT_GROUP client)
 set(CPACK_COMPONENT_CLIENT_LICENCE_GROUP client)
+set(CPACK_COMPONENT_TESTING_GROUP testing)
+set(CPACK_COMPONENT_TESTING_LICENCE_GROUP testing)
 set(CPACK_COMPONENT_C_RUNTIME_GROUP c)
 set(CPACK_COMPONENT_C_DEVELOPMENT_GROUP cdev)
 set(CPACK_COMPONENT_PYTHON_GROUP python)
@@ -80,6 +85,11 @@ set(CPACK_DEBIAN_CLIENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_CLIENT_DESCRIPTION "C++ client library and headers, for find_package(lockd) and pkg-config.")
 set(CPACK_DEBIAN_CLIENT_PACKAGE_DEPENDS
   "libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev, libabsl-dev, libprotobuf-dev, libssl-dev")
+
+set(CPACK_DEBIAN_TESTING_PACKAGE_NAME lockd-testing-dev)
+set(CPACK_DEBIAN_TESTING_PACKAGE_SECTION libdevel)
+set(CPACK_DEBIAN_TESTING_DESCRIPTION "Simulated cluster for the unit tests of programs that use the C++ client library.")
+set(CPACK_DEBIAN_TESTING_PACKAGE_DEPENDS "lockd-client-dev (= ${PROJECT_VERSION})")
 
 set(CPACK_DEBIAN_C_PACKAGE_NAME liblockd-c${c_abi_version})
 set(CPACK_DEBIAN_C_PACKAGE_SECTION libs)

@@ -153,6 +153,13 @@ class Manual(InFolder):
         self.succeed(*C99, "main.c", *self.flags("lockd-c"))
         self.succeed("./a.out")
 
+    def test_the_guard_for_cpp17(self):
+        self.succeed(CXX, "-std=c++17", *STRICT, self.write("main.cc", blocks("cpp")[0]), *self.flags("lockd-c"))
+        self.assertRegex(self.succeed("./a.out"), r"^(page \d with token [1-9]\d*\n){2}$")
+        failed = self.attempt("./a.out", LOCKD_ENDPOINTS="no port")
+        self.assertEqual(failed.returncode, 1)
+        self.assertRegex(failed.stdout, "lockd_client_new: .*no port")
+
     def test_the_foreign_function_interface(self):
         self.assertRegex(self.succeed(sys.executable, "-c", blocks("python")[0]), r"^locked with token [1-9]\d*\n$")
 
@@ -257,7 +264,8 @@ class CppMismatches(InFolder):
         self.write("options.h", '#include "absl/base/config.h"\n#undef ABSL_LTS_RELEASE_VERSION\n')
         versions = [f"-I{OTHER_PREFIX}/include"] if OTHER_PREFIX else ["-I.", "-include", "options.h"]
         linked = self.link("#include <lockd/completion.h>", "-D_GLIBCXX_USE_CXX11_ABI=0", *versions)
-        self.expect_mismatches(linked, "Boost_version", "Abseil_version", "standard_library_ABI")
+        self.expect_mismatches(linked, "Boost_version", "Abseil_version", "standard_library_ABI",
+                               *(["protobuf_version"] if OTHER_PREFIX else []))
 
 
 if __name__ == "__main__":

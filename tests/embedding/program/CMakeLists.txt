@@ -13,7 +13,7 @@ if(HOW STREQUAL "fetched")
 elseif(HOW STREQUAL "subdirectory")
   add_subdirectory(lockd)
 else()
-  find_package(lockd 0.1 REQUIRED)
+  find_package(lockd 0.1 REQUIRED OPTIONAL_COMPONENTS testing)
 endif()
 
 add_executable(without_lockd without_lockd.cc)
@@ -50,6 +50,12 @@ target_link_options(plugin PRIVATE -Wl,--no-undefined)
 target_include_directories(plugin PRIVATE .)
 add_executable(with_plugin with_plugin.cc)
 target_link_libraries(with_plugin PRIVATE plugin)
+
+# A unit test, if the project has lockd::testing. Built on request, because that contains much of the server.
+if(TARGET lockd::testing)
+  add_executable(with_fake_cluster EXCLUDE_FROM_ALL with_fake_cluster.cc)
+  target_link_libraries(with_fake_cluster PRIVATE lockd::testing)
+endif()
 
 # A host that loads the plugin, and then a copy of it.
 add_executable(two_plugins two_plugins.cc)
