@@ -31,6 +31,7 @@
 #include "absl/strings/str_split.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/check.h"
+#include "protocol/base/system_threads.h"
 
 namespace lockd::sys {
 namespace {
@@ -134,6 +135,12 @@ int64_t InputAgeMs(int socket) {
   socklen_t size = sizeof(info);
   return getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_last_data_recv
                                                                       : 0;
+}
+
+int64_t SegmentAgeMs(int socket) {
+  tcp_info info{};
+  socklen_t size = sizeof(info);
+  return getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_last_ack_recv : 0;
 }
 
 int OpenPollSet() {
@@ -361,6 +368,43 @@ bool HasTerminalMaster(pid_t pid) {
   }
   closedir(folder);
   return is_found;
+}
+
+// ---- Threads
+
+std::vector<int> ThreadIds() {
+  std::vector<int> ids;
+  DIR* const folder = opendir("/proc/self/task");
+  if (folder == nullptr) return ids;
+  while (const dirent* const entry = readdir(folder)) {
+    if (int id = 0; absl::SimpleAtoi(entry->d_name, &id)) ids.push_back(id);
+  }
+  closedir(folder);
+  return ids;
+}
+
+// Unlike gettid, this also matches a /proc that belongs to another PID namespace.
+int OwnThreadId() {
+  char target[64] = {};
+  if (readlink("/proc/thread-self", target, sizeof(target) - 1) < 0) return gettid();
+  const absl::string_view path(target);
+  int id = 0;
+  return absl::SimpleAtoi(path.substr(path.rfind('/') + 1), &id) ? id : gettid();
+}
+
+std::optional<uint64_t> SwitchesOfBlockedThread(int id) {
+  std::ifstream status("/proc/self/task/" + std::to_string(id) + "/status");
+  std::optional<uint64_t> switches;
+  for (std::string line; std::getline(status, line);) {
+    if (line.starts_with("State:\tR") || line.starts_with("State:\tD")) return std::nullopt;
+    if (line.starts_with("State:")) switches = 0;
+    const bool is_count =
+        line.starts_with("voluntary_ctxt") || line.starts_with("nonvoluntary_ctxt");
+    uint64_t count = 0;
+    if (switches && is_count && absl::SimpleAtoi(line.substr(line.find(':') + 1), &count))
+      *switches += count;
+  }
+  return switches;
 }
 
 }  // namespace lockd::sys

@@ -64,6 +64,8 @@ void LimitUnacknowledgedTime(int socket, int limit_ms);
 void DeferAccept(int listener, int silence_s);
 // Returns how long ago the system has received the last data of a TCP socket, or 0 if it is unknown.
 [[nodiscard]] int64_t InputAgeMs(int socket);
+// The same for the last segment, even one without data, such as a FIN.
+[[nodiscard]] int64_t SegmentAgeMs(int socket);
 
 // ---- Sets of descriptors. A set is itself readable while one of its descriptors is ready.
 

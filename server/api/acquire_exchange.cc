@@ -201,7 +201,7 @@ void AcquireExchange::OnCancelled(absl::string_view payload) {
 void AcquireExchange::OnError(Opcode opcode, const pb::Error& error) {
   const pb::ErrorCode code = error.code();
   if (IsTemporary(error)) has_met_failover_ = true;
-  if (has_secret()) delayed_at_ = now();  // A rival may serve the caller before the next attempt.
+  if (has_secret()) may_be_overtaken_ = true;
   const bool is_new_work = opcode == Opcode::kOpenSession || opcode == Opcode::kAcquire;
   if (code == pb::ERROR_CODE_RESOURCE_EXHAUSTED && !is_new_work && !ending_) return Repeat();
   if (ending_) return OnWithdrawalError(opcode, error);

@@ -47,10 +47,12 @@ class AcquireExchange final : public Exchange {
   // `random_nonce` is used if the request has no secret.
   AcquireExchange(LinkState* link, LeaseRequest request, std::string random_nonce);
 
-  // A caller that only tries may close its side of the connection and still read the response. If
-  // the request is delayed, it is more likely that the caller has given up, or retried elsewhere.
+  // If a try is delayed, its caller may give up, or retry elsewhere.
   [[nodiscard]] bool may_wait() const override {
-    return queues() || has_met_failover_ || now() >= delayed_at_ || response().has_value();
+    return !allows_half_close() || now() >= delayed_at_;
+  }
+  [[nodiscard]] bool allows_half_close() const override {
+    return !queues() && !has_met_failover_ && !may_be_overtaken_ && !response().has_value();
   }
 
  private:
@@ -111,6 +113,7 @@ class AcquireExchange final : public Exchange {
   // No rival can have heard of a grant that is later than this cluster time.
   std::optional<int64_t> unheard_after_ms_;
   bool has_met_failover_ = false;
+  bool may_be_overtaken_ = false;  // After an error, a rival may serve the caller first.
   bool retries_withdrawal_ = false;
   bool expects_retry_ = false;            // the withdrawal has yet to leave time for one
   std::optional<http::Response> ending_;  // the response, once only clean-up remains

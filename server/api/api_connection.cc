@@ -297,7 +297,11 @@ ApiConnection::Outcome ApiConnection::RunExchange(const http::RequestParser* par
   link_state_.cluster = links_.cluster();
   link_state_.request_age_ms = channel_.InputAgeMs();
   frames_.clear();
-  exchange->Start(TimerNow());
+  const LocalTime now = TimerNow();
+  exchange->Start(now);
+  // With TLS, a close is input too, so it can hide the age of a request that has waited.
+  const bool is_age_known = !credentials_.is_encrypted || !exchange->may_wait();
+  request_at_ = is_age_known ? AddMs(now, -link_state_.request_age_ms) : LocalTime();
   for (;;) {
     if (route_.is_read() && !frames_.empty()) {
       pass_.QueueStep(frames_.size());
@@ -332,7 +336,8 @@ void ApiConnection::Advance(Exchange* exchange) {
   const LocalTime now = TimerNow();
   const bool was_watched = exchange->may_wait();
   if (was_watched) WatchCaller();
-  if (has_hung_up_) exchange->Interrupt(Interruption::kHangUp, now);
+  if (has_hung_up_ && !(has_half_closed_ && exchange->allows_half_close()))
+    exchange->Interrupt(Interruption::kHangUp, now);
   if (is_stopping_) exchange->Interrupt(Interruption::kStop, now);
   FrameDecoder decoder(kClientFrameBytesMax);
   decoder.Feed(std::exchange(frames_, {}));
@@ -355,6 +360,9 @@ void ApiConnection::WatchCaller() {
                                                           !share_.FitsPinned(kAcquireBytesMax));
   if (overflows) unread_.clear();
   has_hung_up_ = !is_open || overflows || !channel_.IsStillTrusted();
+  constexpr int64_t kHalfCloseMsMax = 100;
+  has_half_closed_ = !is_open && channel_.IsStillTrusted() &&
+                     TimerNow() < AddMs(request_at_, channel_.CloseAgeMs() + kHalfCloseMsMax);
   if (has_hung_up_ || std::exchange(awaits_input_, true)) return;
   channel_.WhenReadable([weak = weak_from_this()] {
     if (const std::shared_ptr<ApiConnection> self = weak.lock()) {

@@ -125,6 +125,8 @@ class ApiConnection : public std::enable_shared_from_this<ApiConnection> {
   bool is_stopping_ = false;
   bool is_dropped_ = false;  // the node has closed the link
   bool has_hung_up_ = false;
+  bool has_half_closed_ = false;      // That hang-up came together with the request.
+  LocalTime request_at_;              // when the request reached this machine; zero if unknown
   bool has_responded_early_ = false;  // the channel is closed, but the exchange continues
   bool awaits_input_ = false;         // a WhenReadable is pending
   bool may_have_input_ = false;

@@ -83,6 +83,8 @@ class Exchange {
 
   // Returns true if the exchange can last indefinitely, or is an acquire that has been delayed. All others run to their end.
   [[nodiscard]] virtual bool may_wait() const { return false; }
+  // Returns true if a caller that has closed its side together with the request is still served.
+  [[nodiscard]] virtual bool allows_half_close() const { return false; }
   [[nodiscard]] LocalTime next_wakeup() const {
     return std::min({send_at_, give_up_at_, wake_at_});
   }

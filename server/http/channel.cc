@@ -109,6 +109,10 @@ int64_t Channel::InputAgeMs() const {
   return sys::InputAgeMs(timed_->socket.native_handle());
 }
 
+int64_t Channel::CloseAgeMs() const {
+  return sys::SegmentAgeMs(timed_->socket.native_handle());
+}
+
 // Any output of the codec leaves with the next write.
 bool Channel::ReadAvailable(std::string* plaintext) {
   ReadBuffer buffer{};

@@ -42,6 +42,8 @@ class Channel {
   [[nodiscard]] size_t undecoded_bytes() const { return undecoded_bytes_; }
   // Returns how long ago the last bytes have reached this machine, which may be long before the Read.
   [[nodiscard]] int64_t InputAgeMs() const;
+  // After the peer has closed its side, returns how long ago that was.
+  [[nodiscard]] int64_t CloseAgeMs() const;
 
   // These two notice a peer that hangs up while no Read is in progress. WhenReadable calls `done`
   // once, when there may be input, and possibly after this object has been destroyed. ReadAvailable

@@ -1,11 +1,25 @@
 """Which requests a node withdraws, and which keep their places although their connections have ended."""
 import signal
+import socket
 import time
 import unittest
 
-from api import LONG_MS, ApiTest, Cluster, SharedClusterTest, new_secret
+from api import LONG_MS, ApiTest, Caller, Cluster, Connection, SharedClusterTest, new_secret
 
 ABSENT_AFTER_S = 1.5  # with a margin
+
+
+def give_up(connection: Connection) -> None:
+    time.sleep(0.3)
+    connection.hang_up()
+
+
+def try_and_half_close(caller: Caller, name: str) -> Connection:
+    connection = caller.connect()
+    connection.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)  # The close leaves with the request.
+    connection.send(caller.encode("POST", "/v1/leases", {"name": name, "ttl_ms": LONG_MS, "secret": new_secret()}))
+    connection.socket.shutdown(socket.SHUT_WR)
+    return connection
 
 
 class Polls(SharedClusterTest):
@@ -73,10 +87,13 @@ class Outages(ApiTest):
         cluster = Cluster(self, 3, "--election-timeout-min=4s", "--election-timeout-max=6s")
         leader, follower, _ = cluster.roles()
         caller = self.caller(cluster, follower)
+        caller.hold(name="before")
         cluster.nodes[leader].send_signal(signal.SIGSTOP)
-        caller.start_wait(name="a", wait_ms=0, secret=new_secret()).hang_up()
-        time.sleep(3)
+        patient = try_and_half_close(caller, "patient")
+        give_up(caller.start_wait(name="a", wait_ms=0, secret=new_secret()))
+        time.sleep(2)
         cluster.nodes[leader].send_signal(signal.SIGCONT)
+        self.expect(patient.response(), "201")
         caller.hold(name="b")  # This takes as many commits as the try would.
         self.expect_soon(lambda: caller.holders("a"), [])
 
@@ -87,10 +104,12 @@ class Outages(ApiTest):
         frozen.hold(name="before")
         request = {"name": "a", "wait_ms": 0, "secret": new_secret()}
         cluster.nodes[follower].send_signal(signal.SIGSTOP)
-        frozen.start_wait(**request).hang_up()
+        patient = try_and_half_close(frozen, "patient")
+        give_up(frozen.start_wait(**request))
         time.sleep(1.5)
         self.expect(other.release(other.hold(**request)), "200")
         cluster.nodes[follower].send_signal(signal.SIGCONT)
+        self.expect(patient.response(), "201")
         frozen.hold(name="after")  # This takes as many commits as the try would.
         self.expect_soon(lambda: frozen.holders("a"), [])
 
