@@ -14,6 +14,7 @@ lockd_library(lockd_client
   SOURCES api/async_election.cc api/blocking_call.cc api/blocking_client.cc api/boot_clock.cc api/client.cc
           api/distributed_lock.cc api/leader_election.cc api/lock_request.cc api/lock_tree.cc api/options.cc api/period.cc
           api/process_exit.cc api/run_once.cc api/run_while_held.cc api/same_build.cc api/session.cc api/state_callback.cc
+          api/client_close.cc api/timer.cc
           calls/abandon_session.cc calls/call.cc calls/cluster_id_probe.cc calls/lease_calls.cc calls/lock_wait.cc calls/lost_sessions.cc
           calls/node_reader.cc calls/operator_calls.cc calls/principal_calls.cc calls/read_calls.cc calls/session_source.cc
           calls/snapshot_calls.cc calls/unlock_calls.cc calls/watch_core.cc calls/watch_progress.cc
@@ -22,7 +23,7 @@ lockd_library(lockd_client
           mutex/cached_lock.cc mutex/lock_deadline.cc mutex/lock_owners.cc mutex/lockable.cc mutex/locking_thread.cc
           mutex/mutex_errors.cc mutex/mutex_sessions.cc
           net/background_loop.cc net/callback_thread.cc net/client_tls.cc net/connection.cc net/credential_versions.cc
-          net/environment.cc net/forks.cc net/handler_queue.cc net/kept_connections.cc net/pause.cc net/warnings.cc
+          net/environment.cc net/forks.cc net/handler_queue.cc net/kept_connections.cc net/loop.cc net/pause.cc net/warnings.cc
   DEPS lockd_session_fsm lockd_dial lockd_tls absl::any_invocable absl::cleanup absl::status absl::statusor Threads::Threads)
 
 # lockd::client, for the programs of others: all of the client in one library, static or shared as

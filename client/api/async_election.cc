@@ -14,7 +14,10 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/system/system_error.hpp>
 #include <exception>
+#include <functional>
 #include <memory>
+#include <optional>
+#include <stop_token>
 #include <tuple>
 #include <utility>
 
@@ -80,14 +83,17 @@ asio::awaitable<std::exception_ptr> RunTerm(const LeaderTask& task, const Distri
 }
 
 asio::awaitable<absl::Status> RunCampaigns(Client& client, const std::string& name,
-                                           const ElectionOptions& options, const LeaderTask& task) {
+                                           const ElectionOptions& options, const LeaderTask& task,
+                                           const std::stop_token& closed) {
   co_await asio::this_coro::throw_if_cancelled(false);
   const asio::cancellation_state state = co_await asio::this_coro::cancellation_state;
-  const auto is_cancelled = [&state] { return state.cancelled() != asio::cancellation_type::none; };
+  const auto is_cancelled = [&] {
+    return state.cancelled() != asio::cancellation_type::none || closed.stop_requested();
+  };
   client::BootTimer pause(co_await asio::this_coro::executor);
   while (!is_cancelled()) {
     const internal::WaitResult campaign = co_await AwaitElection(client, name, options);
-    if (campaign.is_final) co_return internal::FinalError(campaign);
+    if (campaign.is_final && !closed.stop_requested()) co_return internal::FinalError(campaign);
     const DistributedLock& lead = campaign.acquired.lock;
     std::exception_ptr error;
     if (lead.held() && !is_cancelled()) error = co_await RunTerm(task, lead);
@@ -113,24 +119,30 @@ asio::awaitable<absl::Status> RunCampaigns(Client& client, const std::string& na
 // forwards the caller's cancellation by itself, because the signal of co_spawn may be gone by the
 // time that it reaches the strand.
 asio::awaitable<absl::Status> RunOnStrand(const asio::any_io_executor& executor,
-                                          asio::awaitable<absl::Status> coroutine) {
-  const auto start = [](auto handler, const auto& strand, asio::awaitable<absl::Status> run) {
+                                          asio::awaitable<absl::Status> coroutine,
+                                          const std::stop_token& closed) {
+  const auto start = [](auto handler, const auto& strand, asio::awaitable<absl::Status> run,
+                        std::stop_token token) {
     const auto cancel = std::make_shared<asio::cancellation_signal>();
-    if (auto slot = asio::get_associated_cancellation_slot(handler); slot.is_connected()) {
-      slot.assign([strand, cancel](asio::cancellation_type type) {
-        asio::post(strand, [cancel, type] { cancel->emit(type); });
-      });
-    }
-    auto on_end = [cancel, done = std::move(handler)](std::exception_ptr error,
-                                                      absl::Status status) mutable {
+    const auto forward = [strand, cancel](asio::cancellation_type type) {
+      asio::post(strand, [cancel, type] { cancel->emit(type); });
+    };
+    if (auto slot = asio::get_associated_cancellation_slot(handler); slot.is_connected())
+      slot.assign(forward);
+    const auto on_close =
+        std::make_shared<std::optional<std::stop_callback<std::function<void()>>>>();
+    auto on_end = [cancel, on_close, done = std::move(handler)](std::exception_ptr error,
+                                                                absl::Status status) mutable {
       asio::post(asio::append(std::move(done), std::move(error), std::move(status)));
     };
     asio::co_spawn(strand, std::move(run),
                    asio::bind_cancellation_slot(cancel->slot(), std::move(on_end)));
+    // Only now, because the signal must not be emitted while co_spawn connects to it.
+    on_close->emplace(std::move(token), [forward] { forward(asio::cancellation_type::terminal); });
   };
   return asio::async_initiate<const asio::use_awaitable_t<>&,
                               void(std::exception_ptr, absl::Status)>(
-      start, asio::use_awaitable, asio::make_strand(executor), std::move(coroutine));
+      start, asio::use_awaitable, asio::make_strand(executor), std::move(coroutine), closed);
 }
 
 }  // namespace
@@ -138,7 +150,9 @@ asio::awaitable<absl::Status> RunOnStrand(const asio::any_io_executor& executor,
 asio::awaitable<absl::Status> RunElection(Client& client, std::string name, ElectionOptions options,
                                           LeaderTask task) {
   const asio::any_io_executor executor = co_await asio::this_coro::executor;
-  co_return co_await RunOnStrand(executor, RunCampaigns(client, name, options, task));
+  const std::stop_token closed = internal::Internals::SharedOf(client)->closed.get_token();
+  co_return co_await RunOnStrand(executor, RunCampaigns(client, name, options, task, closed),
+                                 closed);
 }
 
 }  // namespace lockd

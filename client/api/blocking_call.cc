@@ -41,7 +41,7 @@ bool CallWaiter::Wait(BackgroundLoop& loop, boost::asio::cancellation_signal& si
              (stop.stop_requested() && !is_cancelled);
     };
     if (client::Environment* environment = client::Environment::Get(); environment != nullptr) {
-      environment->OnWait(is_over, kNeverLocal);
+      environment->OnWait(is_over);
     }
     while (!is_over()) woken_.Wait();
     std::function<void()> task;
@@ -91,7 +91,7 @@ ConvertResult ConvertAndWait(BackgroundLoop& loop, const DistributedLock& lock, 
   if (stop.stop_requested())
     return {.status = ConvertStatus::kCancelled, .message = kStoppedBefore};
   const auto start = [&](auto slot, auto done) {
-    ConvertHold(*StateOf(lock), mode, std::move(options), slot, std::move(done));
+    ConvertHold(StateOf(lock), mode, std::move(options), slot, std::move(done));
   };
   return BlockingCall<ConvertResult>(loop)
       .Run(stop, start)

@@ -73,7 +73,7 @@ SetValueStatus WaitForSetValue(BackgroundLoop& loop, const DistributedLock& lock
                                const std::stop_token& stop) {
   if (internal::StateOf(lock) == nullptr) return SetValueStatus::kNotHeld;
   const auto start = [&](auto slot, auto done) {
-    internal::SetHoldValue(*internal::StateOf(lock), std::move(value), slot, std::move(done));
+    internal::SetHoldValue(internal::StateOf(lock), std::move(value), slot, std::move(done));
   };
   return BlockingCall<SetValueStatus>(loop).Run(stop, start).value_or(SetValueStatus::kSessionLost);
 }
@@ -84,7 +84,8 @@ SetValueStatus WaitForSetValue(BackgroundLoop& loop, const DistributedLock& lock
 
 BlockingClient::BlockingClient(ClientOptions options)
     : loop_(BackgroundLoop::Start()),
-      shared_(internal::MakeClientShared(loop_->context(), std::move(options), loop_)),
+      shared_(
+          internal::MakeClientShared(loop_->context().get_executor(), std::move(options), loop_)),
       client_(std::make_shared<Client>(shared_)),
       on_exit_(std::make_shared<std::stop_callback<std::function<void()>>>(
           internal::ExitToken(), [shared = shared_] { internal::AwaitSent(shared->loop); })) {
@@ -209,7 +210,7 @@ absl::StatusOr<EndSessionRecord> BlockingClient::EndSessionOrStop(SessionId sess
 absl::StatusOr<LockEvent> BlockingWatch::NextOrStop(std::chrono::milliseconds wait,
                                                     const std::stop_token& stop) const {
   return WaitForValue<LockEvent>(LoopOf(watch_.owner()), stop, [&](auto slot, auto done) {
-    internal::NextEvent(*watch_.owner(), wait, slot, std::move(done));
+    internal::NextEvent(watch_.owner(), wait, slot, std::move(done));
   });
 }
 
@@ -245,14 +246,14 @@ ConvertResult BlockingSession::ConvertOrStop(const DistributedLock& lock, LockMo
 }
 
 absl::StatusOr<std::string> BlockingSession::WriteTicket() const {
-  return WaitForValue<std::string>(LoopOf(session_.owner()), {}, [&](auto, auto done) {
-    internal::WriteTicket(*session_.owner(), std::move(done));
+  return WaitForValue<std::string>(LoopOf(session_.owner()), {}, [&](auto slot, auto done) {
+    internal::WriteTicket(session_.owner(), slot, std::move(done));
   });
 }
 
 absl::Status BlockingSession::CloseOrStop(const std::stop_token& stop) const {
   const auto start = [&](auto slot, auto done) {
-    internal::CloseSession(*session_.owner(), slot, std::move(done));
+    internal::CloseSession(session_.owner(), slot, std::move(done));
   };
   BackgroundLoop& loop = LoopOf(session_.owner());
   const std::optional<absl::Status> status = BlockingCall<absl::Status>(loop).Run(stop, start);

@@ -98,7 +98,8 @@ std::shared_ptr<internal::SessionCore> NewCore(ClientShared& shared, client::Ses
                                                       shared.waits, shared.lost_sessions);
   if (!shared.options.quiet) shared.waits->Add(core);
   internal::AddWeak(shared.sessions, core);
-  asio::use_service<internal::SessionRegistry>(shared.loop.strand.get_inner_executor().context())
+  asio::use_service<internal::SessionRegistry>(
+      asio::query(shared.loop.strand, asio::execution::context))
       .Add(core);
   return core;
 }
@@ -124,7 +125,8 @@ std::string DefaultOwnerId() {
   return absl::StrCat(host, ":", getpid()).substr(0, kOwnerIdBytesMax);
 }
 
-std::shared_ptr<ClientShared> MakeClientShared(asio::io_context& context, ClientOptions options,
+std::shared_ptr<ClientShared> MakeClientShared(const asio::any_io_executor& executor,
+                                               ClientOptions options,
                                                const std::shared_ptr<BackgroundLoop>& background) {
   const absl::StatusOr<std::vector<std::string>> endpoints = ParseEndpoints(options.endpoints);
   if (endpoints.ok()) options.endpoints = *endpoints;
@@ -138,7 +140,7 @@ std::shared_ptr<ClientShared> MakeClientShared(asio::io_context& context, Client
     checked = made.status();
     if (made.ok()) tls = *std::move(made);
   }
-  return std::make_shared<ClientShared>(context, std::move(options), std::move(tls),
+  return std::make_shared<ClientShared>(executor, std::move(options), std::move(tls),
                                         std::move(checked), background, RandomSeed());
 }
 
@@ -176,9 +178,6 @@ void ClientShared::AbandonAll() {
 
 // ---- Client
 
-Client::Client(asio::io_context& context, ClientOptions options)
-    : Client(internal::MakeClientShared(context, std::move(options), {})) {}
-
 Client::Client(std::shared_ptr<ClientShared> shared)
     : context_(shared->loop.MakeCompletionContext()),
       shared_(std::move(shared)),
@@ -204,9 +203,10 @@ const std::shared_ptr<ClientShared>& Client::shared() const {
   return shared_;
 }
 
-void internal::StartAcquire(std::shared_ptr<SessionSource> source, LockRequest request,
+void internal::StartAcquire(const std::shared_ptr<ClientShared>& shared,
+                            std::shared_ptr<SessionSource> source, LockRequest request,
                             asio::cancellation_slot slot, Completion<AcquireResult> done) {
-  request.on_deadlock = OutsideStrand(source->shared()->loop, std::move(request.on_deadlock));
+  request.on_deadlock = OutsideStrand(shared->loop, std::move(request.on_deadlock));
   StartWait(
       std::move(source), std::move(request), {.confirms_revocation_at_release = true}, slot,
       [done = std::move(done)](WaitResult result) mutable { done(std::move(result).ToResult()); });
@@ -243,6 +243,8 @@ std::weak_ptr<internal::CallCancellation> internal::OpenSession(
            config.cluster_id =
                options.cluster_id.is_zero() ? on_loop->loop.cluster->id() : options.cluster_id;
            const auto core = NewCore(*on_loop, std::move(config));
+           if (terms.is_own) AddWeak(on_loop->own_sessions, core);
+           AddWeak(on_loop->calls, cancellation);
            core->Open(Keeping(cancellation, std::move(open_done)), terms.before_open);
            cancellation->Attach(core);
          });
@@ -268,6 +270,7 @@ void internal::StartResume(std::shared_ptr<ClientShared> shared, std::string tic
            client::SessionConfig config = MakeConfig(*on_loop, options);
            config.cluster_id = ClusterId(read.cluster_id());
            const auto core = NewCore(*on_loop, std::move(config));
+           AddWeak(on_loop->calls, cancellation);
            core->Resume(read, Keeping(cancellation, std::move(resume_done)));
            cancellation->Attach(core);
          });

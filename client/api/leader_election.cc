@@ -8,10 +8,35 @@
 #include "absl/cleanup/cleanup.h"
 #include "client/api/blocking_call.h"
 #include "client/api/campaign.h"
+#include "client/calls/call.h"
 #include "client/net/pause.h"
 #include "protocol/limits.h"
 
 namespace lockd {
+namespace {
+
+absl::StatusOr<std::optional<HoldRecord>> LeaderOf(const absl::StatusOr<LockRecord>& lock) {
+  if (!lock.ok()) return lock.status();
+  // Skip entries that only delay the name, or reserve it for a waiting request.
+  const auto leader =
+      std::find_if(lock->holders.begin(), lock->holders.end(), [](const HoldRecord& hold) {
+        return hold.mode == LockMode::kExclusive && !hold.is_closed && !hold.is_reserved;
+      });
+  if (leader == lock->holders.end()) return std::nullopt;
+  return *leader;
+}
+
+}  // namespace
+
+void internal::StartLeader(std::shared_ptr<ClientShared> shared, std::string name,
+                           ReadOptions options, boost::asio::cancellation_slot slot,
+                           Completion<absl::StatusOr<std::optional<HoldRecord>>> done) {
+  CallStarter<GetLockCall, absl::StatusOr<LockRecord>, std::string, ReadOptions>::Start(
+      std::move(shared), std::move(name), options, slot,
+      [done = std::move(done)](const absl::StatusOr<LockRecord>& lock) mutable {
+        done(LeaderOf(lock));
+      });
+}
 
 LeaderElection::LeaderElection(BlockingClient& client, std::string name, ElectionOptions options)
     : client_(client),
@@ -91,15 +116,7 @@ std::shared_ptr<const LeaderElection::Term> LeaderElection::term() const {
 
 absl::StatusOr<std::optional<HoldRecord>> LeaderElection::LeaderOrStop(
     ReadOptions options, const std::stop_token& stop) const {
-  const absl::StatusOr<LockRecord> lock = client_.GetLockOrStop(name_, options, stop);
-  if (!lock.ok()) return lock.status();
-  // Skip entries that only delay the name, or reserve it for a waiting request.
-  const auto leader =
-      std::find_if(lock->holders.begin(), lock->holders.end(), [](const HoldRecord& hold) {
-        return hold.mode == LockMode::kExclusive && !hold.is_closed && !hold.is_reserved;
-      });
-  if (leader == lock->holders.end()) return std::nullopt;
-  return *leader;
+  return LeaderOf(client_.GetLockOrStop(name_, options, stop));
 }
 
 }  // namespace lockd

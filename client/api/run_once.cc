@@ -10,6 +10,7 @@
 #include "client/api/blocking_call.h"
 #include "client/api/period.h"
 #include "client/net/pause.h"
+#include "protocol/base/text.h"
 #include "protocol/limits.h"
 
 namespace lockd {
@@ -34,12 +35,20 @@ AcquireOptions MarkAsDone(milliseconds rest) {
   return {.wait = kTry, .permits = 1, .of = 2, .at_least = rest};
 }
 
+void WarnOfRetry(const DistributedLock& lock, absl::string_view action, const std::string& marker,
+                 const AcquireResult& failed) {
+  internal::StateOf(lock)->session->core()->loop().warnings->WarnUnlessQuiet(
+      absl::StrCat("cannot ", action, " the marker ", QuoteForLog(marker), ": ",
+                   failed.ToStatus().message(), "; trying again"));
+}
+
 // Tries the marker, and keeps trying during an outage for as long as `lock` is held.
 absl::Status WriteMarker(const BlockingSession& session, const DistributedLock& lock,
                          const std::string& marker, AcquireOptions options) {
   while (lock.held()) {
     const AcquireResult result = session.Acquire(marker, options);
     if (result.status != AcquireStatus::kUnavailable) return result.ToStatus();
+    WarnOfRetry(lock, "write", marker, result);
     // The next request must wait, because this one may still be granted and then given back.
     const SessionValidity validity = session.validity();
     options.wait = std::chrono::ceil<milliseconds>(validity.safe_until - validity.last_answer);
@@ -113,6 +122,7 @@ PeriodResult RunIfDue(const BlockingSession& session, const AcquireResult& turn,
   if (!turn.granted()) return PeriodNotStarted(turn.ToStatus());
   AcquireResult probe = session.Acquire(period.marker, internal::Period::kProbe);
   while (probe.status == AcquireStatus::kUnavailable && turn.lock.held() && may_wait()) {
+    WarnOfRetry(turn.lock, "check", period.marker, probe);
     probe = session.Acquire(period.marker, internal::Period::kProbe);
   }
   if (probe.status == AcquireStatus::kBusy) return {PeriodStatus::kAlreadyDone, "already done"};
@@ -148,9 +158,9 @@ PeriodResult RunOncePerPeriod(BlockingClient& client, const std::string& name,
     return !stop.stop_requested() &&
            std::chrono::ceil<milliseconds>(BootClock::now() - start) < acquire.wait;
   };
-  const internal::WaitResult turn =
-      internal::WaitForLock(internal::NewSource(client, options.session),
-                            LockRequest::For(name, acquire), {.trusts_endpoints = true}, stop);
+  const internal::WaitResult turn = internal::WaitForLock(
+      internal::NewSource(client, options.session), LockRequest::For(name, acquire),
+      {.trusts_endpoints = true, .confirms_revocation_at_release = true}, stop);
   if (!turn.session) return PeriodNotStarted(turn.ToStatus());
   const BlockingSession session = internal::Internals::Blocking(turn.session);
   PeriodResult result = RunIfDue(session, turn.acquired, *period, job, may_wait);
@@ -182,7 +192,9 @@ RunOnceResult RunOnceOrStop(BlockingClient& client, const std::string& name, mil
   if (period < milliseconds(1) || period > milliseconds(kAtLeastMsMax)) {
     return Unavailable(absl::InvalidArgumentError("period must be between 1 ms and 31 days"));
   }
-  const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(options.session, stop);
+  SessionOptions of_job = options.session;
+  of_job.confirms_revocation_at_release = true;
+  const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(std::move(of_job), stop);
   if (!session.ok()) return Unavailable(session.status());
   RunOnceResult result = RunIn(*session, client, name, period, job, options.until_done, stop);
   session->Close().IgnoreError();  // if this fails, the session expires after its TTL

@@ -33,8 +33,8 @@ absl::Status AbandonSession(const ClientShared& origin, SessionId session, const
   request.set_nonce(nonce);
   request.set_grace_ms(grace.count());
   boost::asio::io_context context(1);
-  Client client(std::make_shared<ClientShared>(context, origin.options, origin.loop.tls,
-                                               origin.options_status, nullptr,
+  Client client(std::make_shared<ClientShared>(context.get_executor(), origin.options,
+                                               origin.loop.tls, origin.options_status, nullptr,
                                                sys::RandomNumber()));
   absl::Status result;
   client.InitiateCall<AbandonSessionCall, absl::Status>(

@@ -90,16 +90,16 @@ void OnLoop(std::shared_ptr<ClientShared> shared, Completion<Result> done, Start
       [shared = std::move(shared), done = std::move(done), start = std::move(start)]() mutable {
         if (!shared->options_status.ok()) {
           done(shared->options_status);
-        } else if (shared->has_ended) {
-          done(absl::UnavailableError(kClientEnded));
+        } else if (absl::Status ended = shared->CheckOpen(); !ended.ok()) {
+          done(std::move(ended));
         } else if constexpr (asks == Asks::kNode) {
           start(std::move(shared), std::move(done));
         } else {
           ClientShared& asked = *shared;
           WhenProbed(asked, [shared = std::move(shared), done = std::move(done),
                              start = std::move(start)](const absl::Status& status) mutable {
-            if (shared->has_ended) {
-              done(absl::UnavailableError(kClientEnded));
+            if (absl::Status since = shared->CheckOpen(); !since.ok()) {
+              done(std::move(since));
             } else if (status.ok()) {
               start(std::move(shared), std::move(done));
             } else {
@@ -167,7 +167,7 @@ class CallContext {
 
   // Leaves the reader's connection to a later call.
   void KeepConnection() {
-    if (reader_ != nullptr && !shared_->has_ended) reader_->KeepConnection();
+    if (reader_ != nullptr && shared_->CheckOpen().ok()) reader_->KeepConnection();
   }
 
   [[nodiscard]] ClientShared& shared() const { return *shared_; }

@@ -4,10 +4,11 @@
 #ifndef LOCKD_CLIENT_CALLS_CLIENT_SHARED_H_
 #define LOCKD_CLIENT_CALLS_CLIENT_SHARED_H_
 
+#include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/cancellation_signal.hpp>
-#include <boost/asio/io_context.hpp>
 #include <chrono>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
@@ -27,12 +28,15 @@ namespace lockd::internal {
 
 class CallCancellation;
 class LostSessions;
+class WatchCore;
+
+inline constexpr char kClientClosed[] = "the client was closed";
 
 struct ClientShared {
-  ClientShared(boost::asio::io_context& the_context, ClientOptions the_options,
+  ClientShared(const boost::asio::any_io_executor& executor, ClientOptions the_options,
                std::shared_ptr<client::ClientTls> tls, absl::Status checked,
                const std::shared_ptr<BackgroundLoop>& background, uint64_t seed)
-      : loop(the_context, std::move(tls), background, the_options, kept),
+      : loop(executor, std::move(tls), background, the_options, kept),
         options(std::move(the_options)),
         options_status(std::move(checked)),
         random(seed) {}
@@ -42,6 +46,12 @@ struct ClientShared {
   void CloseAll(bool keeps_holds, absl::AnyInvocable<void()> done);
   // After CloseAll, completes all remaining operations without waiting for the cluster.
   void AbandonAll();
+
+  // Returns the error of a call that starts now, or OK.
+  [[nodiscard]] absl::Status CheckOpen() const {
+    if (has_ended) return absl::UnavailableError(kClientEnded);
+    return closed.stop_requested() ? absl::CancelledError(kClientClosed) : absl::OkStatus();
+  }
 
   void Fill(client::FinderOptions* finder) const {
     finder->endpoints = options.endpoints;
@@ -61,6 +71,7 @@ struct ClientShared {
 
   // -- any thread --
   MutexScopeSlot mutexes;
+  std::stop_source closed;  // Client::Close stops it on the loop.
 
   // -- loop --
   const std::shared_ptr<WaitMonitor> waits = std::make_shared<WaitMonitor>();
@@ -68,6 +79,8 @@ struct ClientShared {
   bool has_ended = false;  // set by CloseAll; later calls fail
   std::vector<std::weak_ptr<CallCancellation>> calls;
   std::vector<std::weak_ptr<SessionCore>> sessions;
+  std::vector<std::weak_ptr<SessionCore>> own_sessions;  // those of a SessionSource
+  std::vector<std::weak_ptr<WatchCore>> watches;
   std::shared_ptr<LostSessions> lost_sessions;  // null before the first session
   std::weak_ptr<client::ClusterIdProbe> probe;  // the last one
   // The newest state that a read of the leader has shown.
@@ -98,6 +111,7 @@ struct OpenTerms {
   // See SessionCore::Open.
   client::OpenKind kind = client::OpenKind::kPlain;
   SessionCore::BeforeOpen before_open{};
+  bool is_own = false;  // see ClientShared::own_sessions
 };
 
 // Unlike the status of Client::OpenSession, this one keeps the payload that IsTransient reads. Any
@@ -109,11 +123,6 @@ std::weak_ptr<CallCancellation> OpenSession(std::shared_ptr<ClientShared> shared
 
 // Who this process is, for people: host name and number.
 [[nodiscard]] std::string DefaultOwnerId();
-
-// Checks the options; draws the seed.
-std::shared_ptr<ClientShared> MakeClientShared(boost::asio::io_context& context,
-                                               ClientOptions options,
-                                               const std::shared_ptr<BackgroundLoop>& background);
 
 }  // namespace lockd::internal
 

@@ -34,7 +34,7 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
   [[nodiscard]] const client::Loop& loop() const { return loop_; }
 
   void Continue() {
-    if (shared_->has_ended) return Finish(ClientHasEnded());
+    if (FinishIfEnded()) return;
     if (const std::shared_ptr<SessionCore> session = source_->Find()) return Request(session);
     if (std::string why = terms_.only_opens ? "" : client::WhyInvalid(spec_); !why.empty()) {
       return Finish(
@@ -96,7 +96,7 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
   }
 
   void OnOpened(const SessionSource::Opened& opened) {
-    if (shared_->has_ended) return Finish(ClientHasEnded());
+    if (FinishIfEnded()) return;
     const absl::Status& why = opened.session.status();
     if (const std::shared_ptr<SessionCore> early = std::exchange(early_session_, {}).lock()) {
       if (why.ok() || absl::IsAborted(why)) return OnEarlyRequestArrived(early, why.ok());
@@ -211,7 +211,7 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
                                  (result.status == AcquireStatus::kUnavailable && terms_.is_poll &&
                                   !is_try_ && BootClock::now() < until_);
     const bool is_cut_off = is_session_lost || result.status == AcquireStatus::kCancelled;
-    if (is_cut_off && shared_->has_ended) return Finish(ClientHasEnded());
+    if (is_cut_off && FinishIfEnded()) return;
     // With a maximum hold time, every further grant might end in the same way.
     const bool has_grant_ended =
         result.granted() && StateOf(result.lock)->WasLost() && spec_.options.max_hold.count() == 0;
@@ -238,6 +238,15 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
 
   [[nodiscard]] bool OnSetback(const absl::Status& why) const {
     return !terms_.on_setback || terms_.on_setback(why);
+  }
+
+  bool FinishIfEnded() {
+    if (shared_->has_ended) {
+      Finish(ClientHasEnded());
+    } else if (shared_->closed.stop_requested()) {
+      FinishUnopened(absl::CancelledError(kClientClosed), /*is_final=*/true);
+    }
+    return !done_;
   }
 
   void Finish(WaitResult&& result) {

@@ -55,6 +55,7 @@ void SessionSource::Open(ClusterId cluster, client::OpenKind kind,
   if (!cluster.is_zero()) options.cluster_id = cluster;
   const auto timeout_at = BootClock::now() + client::Saturated(options.operation_timeout);
   OpenTerms terms = terms_;
+  terms.is_own = true;
   terms.kind = kind;
   terms.before_open = std::move(before_open);
   open_ = OpenSession(shared_, std::move(options), std::move(terms), cancel_open_.slot(),

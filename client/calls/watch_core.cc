@@ -33,6 +33,7 @@ asio::awaitable<absl::StatusOr<LockEvent>> WatchCore::Next(
   }
   if (is_busy_)
     co_return absl::FailedPreconditionError("another call of Next on this watch is in progress");
+  if (!std::exchange(has_started_, true)) AddWeak(shared_->watches, shared_from_this());
   is_busy_ = true;
   const absl::Status status = co_await Learn(wait, cancellation);
   is_busy_ = false;
@@ -210,15 +211,15 @@ struct NextEventCall : ClusterCall {
 
 }  // namespace
 
-void NextEvent(const WatchOwner& watch, milliseconds wait, asio::cancellation_slot slot,
-               Completion<absl::StatusOr<LockEvent>> done) {
-  if (watch.IsInherited()) {
+void NextEvent(const std::shared_ptr<WatchOwner>& watch, milliseconds wait,
+               asio::cancellation_slot slot, Completion<absl::StatusOr<LockEvent>> done) {
+  if (watch->IsInherited()) {
     done(absl::UnavailableError("the watch belongs to the process that this one was forked from"));
     return;
   }
   using Starter = CallStarter<NextEventCall, absl::StatusOr<LockEvent>, std::shared_ptr<WatchCore>,
                               milliseconds>;
-  Starter::Start(watch.shared(), watch.core(), wait, slot, std::move(done));
+  Starter::Start(watch->shared(), watch->core(), wait, slot, std::move(done));
 }
 
 }  // namespace lockd::internal

@@ -23,7 +23,7 @@
 
 namespace lockd::internal {
 
-class WatchCore {
+class WatchCore : public std::enable_shared_from_this<WatchCore> {
  public:
   // How long a node may hold back its reply while there is no event. It is short, so that the watch
   // needs at most 2 s to leave a node that is stopped or cut off from the cluster.
@@ -36,7 +36,7 @@ class WatchCore {
   // Returns the next event, or an error that Watch::Next (watch.h) lists.
   boost::asio::awaitable<absl::StatusOr<LockEvent>> Next(
       std::chrono::milliseconds wait, std::shared_ptr<CallCancellation> cancellation);
-  // Called when the last handle is destroyed. Cancels the request in flight.
+  // Called when the last handle is destroyed or the client is closed. Cancels the request in flight.
   void Stop();
 
  private:
@@ -70,6 +70,7 @@ class WatchCore {
   Clock::time_point confirmed_at_;              // when Confirm last succeeded
   Clock::time_point progress_at_;  // when the node last showed a new entry, or was last checked
   uint64_t applied_index_ = 0;     // in the last reply of the node
+  bool has_started_ = false;
   bool is_busy_ = false;
   bool is_stopped_ = false;
 };

@@ -38,6 +38,12 @@ void HeldLocks::Observe(client::OperationId hold, std::shared_ptr<HoldObserver> 
   all.push_back(std::move(observer));
 }
 
+void HeldLocks::CancelObservers() {
+  for (const auto& [hold, all] : observers_) {
+    for (const std::shared_ptr<HoldObserver>& observer : all) observer->Cancel();
+  }
+}
+
 void HeldLocks::EndObservers(client::OperationId hold, SessionState state) {
   const auto ended = observers_.extract(hold);
   if (ended.empty()) return;

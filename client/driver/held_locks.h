@@ -25,6 +25,8 @@ class HoldObserver {
   virtual void OnState(SessionState state) = 0;
   // Returns true if the observer needs no further calls.
   [[nodiscard]] virtual bool is_over() = 0;
+  // Ends the pending call that this observer serves, if any.
+  virtual void Cancel() {}
 };
 
 // Warns once about each hold. Of a session that has ended, it reports only the first few.
@@ -42,6 +44,7 @@ class HeldLocks {
     if (!observers_.empty()) EndObservers(hold, SessionState::kClosed);
   }
   void Observe(client::OperationId hold, std::shared_ptr<HoldObserver> observer);
+  void CancelObservers();
   // Destroys the observers without calling them.
   void DropObservers() { std::exchange(observers_, {}); }
   [[nodiscard]] std::shared_ptr<HoldState> Find(client::OperationId hold);

@@ -18,6 +18,20 @@ namespace {
 
 // Rounds of completions and what they ask for, before the loop gets a chance to read again.
 constexpr int kFlushRoundsMax = 16;
+constexpr char kUnconfirmedRelease[] =
+    "a release is not confirmed; its lock may stay held until the session expires";
+
+absl::Status CloseStatus(bool acknowledged) {
+  if (acknowledged) return absl::OkStatus();
+  return absl::DeadlineExceededError(
+      "the cluster did not confirm the close; the session expires after its TTL");
+}
+
+// Only SessionCore::ConfirmRevocation can see whether work is running under a hold.
+client::SessionConfig WithoutConfirmations(client::SessionConfig config) {
+  config.confirms_revocation_at_release = true;
+  return config;
+}
 
 }  // namespace
 
@@ -25,7 +39,8 @@ SessionCore::SessionCore(const client::Loop& loop, client::SessionConfig config,
                          uint64_t seed, std::shared_ptr<WaitMonitor> waits,
                          std::shared_ptr<SessionObserver> observer)
     : loop_(loop),
-      fsm_(std::move(config), nonce, seed, BootClock::Read()),
+      confirms_revocation_at_release_(config.confirms_revocation_at_release),
+      fsm_(WithoutConfirmations(std::move(config)), nonce, seed, BootClock::Read()),
       validity_(std::make_shared<SessionValidityState>()),
       waits_(std::move(waits)),
       observer_(std::move(observer)),
@@ -42,7 +57,7 @@ SessionCore::~SessionCore() {
 // ---- Callers
 
 void SessionCore::ScheduleInbox() {
-  asio::post(loop_.strand, [self = shared_from_this()] { self->TakeInbox(); });
+  loop_.Schedule([self = shared_from_this()] { self->TakeInbox(); });
 }
 
 void SessionCore::TakeInbox() {
@@ -68,8 +83,8 @@ void SessionCore::WriteTicket(Completion<absl::StatusOr<std::string>> done) {
   // After the flush: by then the connection is closed, and everybody knows of the loss.
   absl::StatusOr<std::string> written = absl::FailedPreconditionError(why_not);
   if (why_not.empty()) written = TicketText(ticket);
-  asio::post(loop_.strand, [self = shared_from_this(), written = std::move(written),
-                            done = std::move(done)]() mutable { done(std::move(written)); });
+  loop_.Schedule([self = shared_from_this(), written = std::move(written),
+                  done = std::move(done)]() mutable { done(std::move(written)); });
 }
 
 void SessionCore::Acquire(AcquireCall&& call, std::shared_ptr<Cancellation> cancellation) {
@@ -81,6 +96,16 @@ void SessionCore::Acquire(AcquireCall&& call, std::shared_ptr<Cancellation> canc
 void SessionCore::Release(ReleaseCall&& call) {
   holds_.Remove(call.hold);
   waiting_releases_.push_back(std::move(call));
+  ScheduleFlush();
+}
+
+void SessionCore::ConfirmRevocation(OperationId hold) {
+  const std::shared_ptr<HoldState> state = holds_.Find(hold);
+  if (state == nullptr || confirms_revocation_at_release_ ||
+      state->asked.confirms_revocation_at_release)
+    return;
+  if (state->runs.fetch_add(0) != 0) return;
+  waiting_releases_.push_back({.done = [](ReleaseStatus) {}, .hold = hold});
   ScheduleFlush();
 }
 
@@ -107,14 +132,17 @@ void SessionCore::StartWaitingCalls(LocalTime now) {
 
 void SessionCore::StartRelease(LocalTime now, ReleaseCall& call) {
   const bool is_releasing = fsm_.Release(now, call.hold, call.is_unused);
-  if (!call.done) return;
+  if (!call.done) {
+    if (is_releasing) ++dropped_holds_;
+    return;
+  }
   if (is_releasing) {
     const OperationId hold = call.hold;
     releases_.Add(hold, std::move(call));
     return;
   }
   // Lost before. Completes from the loop like everything else.
-  asio::post(loop_.strand, [self = shared_from_this(), done = std::move(call.done)]() mutable {
+  loop_.Schedule([self = shared_from_this(), done = std::move(call.done)]() mutable {
     const bool is_over = self->validity_->deadline.Get() == LocalTime(0);
     done(is_over ? ReleaseStatus::kSessionLost : ReleaseStatus::kNotHeld);
   });
@@ -144,6 +172,13 @@ void SessionCore::Cancel(Cancellation& cancellation) {
   ScheduleFlush();
 }
 
+void SessionCore::CancelWaits() {
+  const LocalTime now = CatchUp();
+  acquires_.ForEach([&](OperationId wait, const AcquireCall&) { fsm_.Cancel(now, wait); });
+  for (const auto& [wait, call] : conversions_) fsm_.Cancel(now, wait);
+  Flush();
+}
+
 void SessionCore::SetValue(OperationId hold, std::string value, Completion<SetValueStatus> done) {
   values_[fsm_.SetValue(CatchUp(), hold, std::move(value))] = std::move(done);
   ScheduleFlush();
@@ -157,8 +192,15 @@ void SessionCore::Close(Completion<absl::Status> done) {
   const SessionState state = fsm_.state(now);
   if (state != SessionState::kClosing && !close_done_.empty()) {
     // It was over before. Completes from the loop like everything else.
-    asio::post(loop_.strand, [self = shared_from_this()] { self->CompleteClose(true); });
+    loop_.Schedule([self = shared_from_this()] { self->CompleteClose(true); });
   }
+  ScheduleFlush();
+}
+
+void SessionCore::CloseWhenUnused(Completion<absl::Status> done) {
+  if (fsm_.is_over()) return done(absl::OkStatus());
+  close_done_.push_back(std::move(done));
+  KeepWhileUnused(kTry);
   ScheduleFlush();
 }
 
@@ -166,10 +208,7 @@ void SessionCore::LeaveIfHolding() {
   if (holds_.empty()) return;
   NeverGiveBack();
   validity_->is_ended_by_program = true;
-  const LocalTime now = CatchUp();
-  acquires_.ForEach([&](OperationId wait, const AcquireCall&) { fsm_.Cancel(now, wait); });
-  for (const auto& [wait, call] : conversions_) fsm_.Cancel(now, wait);
-  Flush();
+  CancelWaits();
   fsm_.OnLost(BootClock::Read());
   Flush();
 }
@@ -202,6 +241,10 @@ void SessionCore::OnShutdown() {
     const MutexLock lock(&inbox_mutex_);
     taken_.swap(inbox_);
   }
+  for (const SubmittedCall& call : taken_) {
+    if (std::holds_alternative<ReleaseCall>(call)) ++dropped_holds_;
+  }
+  if (!fsm_.is_over() && dropped_holds_ > 0) loop_.warnings->PrintUnlessQuiet(kUnconfirmedRelease);
   taken_.clear();
   waiting_acquires_.clear();
   waiting_releases_.clear();
@@ -218,7 +261,7 @@ void SessionCore::ScheduleFlush() {
     flush_again_ = true;
   } else if (!flush_scheduled_) {
     flush_scheduled_ = true;
-    asio::post(loop_.strand, [self = shared_from_this()] {
+    loop_.Schedule([self = shared_from_this()] {
       self->flush_scheduled_ = false;
       self->Flush();
     });
@@ -271,7 +314,11 @@ void SessionCore::Flush(LocalTime now) {
 }
 
 void SessionCore::GiveBackIfDropped() {
-  if (!std::exchange(is_end_observed_, true)) observer_->OnEnded();
+  if (!std::exchange(is_end_observed_, true)) {
+    observer_->OnEnded();
+    if (fsm_.has_timed_out() || is_close_unconfirmed_) WarnOfDroppedHolds();
+    for (auto& done : std::exchange(close_done_, {})) done(CloseStatus(!fsm_.has_timed_out()));
+  }
   const bool is_left_behind = fsm_.has_timed_out() || is_close_unconfirmed_;
   if (!is_left_behind || fsm_.session_id().is_zero() || !holds_.are_all_dropped()) return;
   if (!std::exchange(may_give_back_, false)) return;
@@ -291,13 +338,13 @@ void SessionCore::CarryOut(LocalTime now, SessionActions& actions) {
   holds_.ShowRevocationsAndConversions(actions);
   Publish(now, actions);
   holds_.ShowLostAndWanted(actions);
+  for (const client::HoldLost& lost : actions.lost) {
+    if (lost.is_revoked) ConfirmRevocation(lost.hold);
+  }
   if (actions.opened.has_value()) CompleteOpen(*actions.opened);
   for (client::AcquireDone& acquired : actions.acquires) CompleteAcquire(acquired);
   if (actions.opened.has_value()) CompleteResume(*actions.opened);
-  for (const client::ReleaseDone& released : actions.releases) {
-    if (released.status == ReleaseStatus::kReleased) --unreleased_grants_;
-    if (Completion<ReleaseStatus> done = releases_.Take(released.hold).done) done(released.status);
-  }
+  for (const client::ReleaseDone& released : actions.releases) CompleteRelease(released);
   for (const client::SetValueDone& set : actions.values) {
     holds_.ShowValueError(set);
     auto found = values_.extract(set.change);
@@ -405,15 +452,23 @@ void SessionCore::CompleteAcquire(client::AcquireDone& acquired) {
              .retry_after = std::chrono::milliseconds(acquired.retry_after_ms)});
 }
 
+void SessionCore::CompleteRelease(const client::ReleaseDone& released) {
+  if (released.status == ReleaseStatus::kReleased) --unreleased_grants_;
+  if (Completion<ReleaseStatus> done = releases_.Take(released.hold).done)
+    return done(released.status);
+  if (released.status == ReleaseStatus::kUnavailable) WarnOfDroppedHolds();
+  if (released.status == ReleaseStatus::kReleased) has_warned_of_drops_ = false;
+  if (released.status != ReleaseStatus::kSessionLost) --dropped_holds_;
+}
+
 void SessionCore::CompleteClose(bool acknowledged) {
   is_close_unconfirmed_ |= !acknowledged;
-  std::vector<Completion<absl::Status>> waiting = std::exchange(close_done_, {});
-  for (Completion<absl::Status>& done : waiting) {
-    done(acknowledged
-             ? absl::OkStatus()
-             : absl::DeadlineExceededError(
-                   "the cluster did not confirm the close; the session expires after its TTL"));
-  }
+  for (auto& done : std::exchange(close_done_, {})) done(CloseStatus(acknowledged));
+}
+
+void SessionCore::WarnOfDroppedHolds() {
+  if (dropped_holds_ == 0 || std::exchange(has_warned_of_drops_, true)) return;
+  loop_.warnings->WarnUnlessQuiet(kUnconfirmedRelease);
 }
 
 // The handles may all have gone while something was pending; what it comes to gets a new owner.

@@ -132,9 +132,14 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void Convert(client::OperationId hold, LockMode mode, ConvertOptions options,
                const std::shared_ptr<Cancellation>& cancellation, Completion<ConvertResult> done);
   void Cancel(Cancellation& cancellation);
+  void CancelWaits();  // all acquires and conversions
   void Release(ReleaseCall&& call);
+  // Lets a revoked hold pass on, unless that must wait for its release or for RunWhileHeld.
+  void ConfirmRevocation(client::OperationId hold);
   void SetValue(client::OperationId hold, std::string value, Completion<SetValueStatus> done);
   void Close(Completion<absl::Status> done);
+  // Closes the session as soon as it is unused. `done` runs when it has ended in any way.
+  void CloseWhenUnused(Completion<absl::Status> done);
   // Sets what the close reports. The default is kUnused, and each grant changes it to kUsed.
   void set_hold_use(client::HoldUse use) { hold_use_ = use; }
   void NeverGiveBack() { may_give_back_ = false; }
@@ -190,7 +195,9 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void CompleteOpen(client::OpenDone& opened);
   void CompleteResume(const client::OpenDone& opened);
   void CompleteAcquire(client::AcquireDone& acquired);
+  void CompleteRelease(const client::ReleaseDone& released);
   void CompleteClose(bool acknowledged);
+  void WarnOfDroppedHolds();
   // Called after each flush of a session that is over.
   void GiveBackIfDropped();
   [[nodiscard]] bool IsUnused() ABSL_LOCKS_EXCLUDED(inbox_mutex_);
@@ -199,6 +206,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void ArmTimer(LocalTime at);
 
   const client::Loop loop_;
+  const bool confirms_revocation_at_release_;
   client::SessionFsm fsm_;
   const std::shared_ptr<SessionValidityState> validity_;
   const std::shared_ptr<WaitMonitor> waits_;
@@ -219,6 +227,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   bool may_give_back_ = true;
   client::HoldUse hold_use_ = client::HoldUse::kUnused;
   uint64_t unreleased_grants_ = 0;  // The cluster has not confirmed a release of these.
+  uint64_t dropped_holds_ = 0;      // The same, for releases whose result nobody receives.
+  bool has_warned_of_drops_ = false;
 
   Mutex inbox_mutex_;
   std::vector<SubmittedCall> inbox_ ABSL_GUARDED_BY(inbox_mutex_);

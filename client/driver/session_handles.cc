@@ -55,6 +55,7 @@ class LossObserver final : public HoldObserver {
     Complete(absl::AbortedError(hold == nullptr ? "the lock was lost" : hold->WhyLost()));
   }
   [[nodiscard]] bool is_over() override { return !done_; }
+  void Cancel() override { Complete(absl::CancelledError("the call was cancelled")); }
 
   void Complete(absl::Status status) {
     if (done_) std::exchange(done_, nullptr)(std::move(status));
@@ -93,16 +94,17 @@ SessionCore::OnDeadlock OutsideStrand(const client::Loop& loop, SessionCore::OnD
   };
 }
 
-void AcquireLock(const SessionOwner& session, std::string name, AcquireOptions options,
-                 asio::cancellation_slot slot, Completion<AcquireResult> done) {
-  AcquireWithSpec(session, client::MakeAcquireSpec(std::move(name), options), {}, slot,
+void AcquireLock(const std::shared_ptr<SessionOwner>& session, std::string name,
+                 AcquireOptions options, asio::cancellation_slot slot,
+                 Completion<AcquireResult> done) {
+  AcquireWithSpec(*session, client::MakeAcquireSpec(std::move(name), options), {}, slot,
                   std::move(done));
 }
 
-void AcquireLocks(const SessionOwner& session, LockRequest request, asio::cancellation_slot slot,
-                  Completion<AcquireResult> done) {
-  SessionCore::OnDeadlock on_deadlock = OutsideStrand(session.core()->loop(), request.on_deadlock);
-  AcquireWithSpec(session, client::MakeAcquireSpec(std::move(request)), std::move(on_deadlock),
+void AcquireLocks(const std::shared_ptr<SessionOwner>& session, LockRequest request,
+                  asio::cancellation_slot slot, Completion<AcquireResult> done) {
+  SessionCore::OnDeadlock on_deadlock = OutsideStrand(session->core()->loop(), request.on_deadlock);
+  AcquireWithSpec(*session, client::MakeAcquireSpec(std::move(request)), std::move(on_deadlock),
                   slot, std::move(done));
 }
 
@@ -152,8 +154,7 @@ void WaitForLoss(const std::shared_ptr<HoldState>& hold, asio::cancellation_slot
     slot.assign([weak = std::weak_ptr(observer)](asio::cancellation_type) {
       const std::shared_ptr<LossObserver> still = weak.lock();
       if (still == nullptr) return;
-      asio::post(still->strand(),
-                 [still] { still->Complete(absl::CancelledError("the call was cancelled")); });
+      asio::post(still->strand(), [still] { still->Cancel(); });
     });
   }
   ObserveHold(*hold, std::move(observer));
@@ -168,60 +169,61 @@ void AwaitSent(const client::Loop& loop) {
   }
   const auto sent = std::make_shared<sys::Semaphore>();
   // The first handler runs after the requests, and the second after the flush that they schedule.
-  loop.Post([strand = loop.strand, sent] { asio::post(strand, [sent] { sent->Post(); }); });
+  loop.Post([strand = *loop.io_strand, sent] { asio::post(strand, [sent] { sent->Post(); }); });
   const client::Uncancellable uncancellable;
   sent->WaitAtMost(/*seconds=*/1);
 }
 
-void SetHoldValue(const HoldState& hold, std::string value, asio::cancellation_slot slot,
-                  Completion<SetValueStatus> done) {
-  const std::shared_ptr<SessionCore>& core = hold.session->core();
+void SetHoldValue(const std::shared_ptr<HoldState>& hold, std::string value,
+                  asio::cancellation_slot slot, Completion<SetValueStatus> done) {
+  const std::shared_ptr<SessionCore>& core = hold->session->core();
   if (core->validity()->process.IsInherited()) {
     done(SetValueStatus::kSessionLost);
     return;
   }
   done = UntilCancelled(slot, core->loop(), SetValueStatus::kCancelled, std::move(done));
-  core->Submit(OtherCall{[operation = hold.operation, value = std::move(value),
+  core->Submit(OtherCall{[operation = hold->operation, value = std::move(value),
                           done = std::move(done)](SessionCore& target) mutable {
     target.SetValue(operation, std::move(value), std::move(done));
   }});
 }
 
-void ConvertHold(const HoldState& hold, LockMode mode, ConvertOptions options,
+void ConvertHold(const std::shared_ptr<HoldState>& hold, LockMode mode, ConvertOptions options,
                  asio::cancellation_slot slot, Completion<ConvertResult> done) {
-  const std::shared_ptr<SessionCore>& core = hold.session->core();
+  const std::shared_ptr<SessionCore>& core = hold->session->core();
   if (core->validity()->process.IsInherited()) {
     done({.status = ConvertStatus::kSessionLost, .message = {}});
     return;
   }
-  core->Submit(OtherCall{[operation = hold.operation, mode, options = std::move(options),
+  core->Submit(OtherCall{[operation = hold->operation, mode, options = std::move(options),
                           cancellation = CancellationBy(slot, core),
                           done = std::move(done)](SessionCore& target) mutable {
     target.Convert(operation, mode, std::move(options), cancellation, std::move(done));
   }});
 }
 
-void WriteTicket(SessionOwner& session, Completion<absl::StatusOr<std::string>> done) {
-  if (session.core()->validity()->process.IsInherited()) {
+void WriteTicket(const std::shared_ptr<SessionOwner>& session, asio::cancellation_slot /*slot*/,
+                 Completion<absl::StatusOr<std::string>> done) {
+  if (session->core()->validity()->process.IsInherited()) {
     done(absl::FailedPreconditionError("the session belongs to the parent of this process"));
     return;
   }
-  session.core()->Submit(OtherCall{[done = std::move(done)](SessionCore& target) mutable {
+  session->core()->Submit(OtherCall{[done = std::move(done)](SessionCore& target) mutable {
     target.WriteTicket(std::move(done));
   }});
 }
 
-void CloseSession(SessionOwner& session, asio::cancellation_slot slot,
+void CloseSession(const std::shared_ptr<SessionOwner>& session, asio::cancellation_slot slot,
                   Completion<absl::Status> done) {
-  if (session.core()->validity()->process.IsInherited()) {
+  if (session->core()->validity()->process.IsInherited()) {
     done(absl::OkStatus());
     return;
   }
   done = UntilCancelled(
-      slot, session.core()->loop(),
+      slot, session->core()->loop(),
       absl::CancelledError("the call was cancelled; the session is still being closed"),
       std::move(done));
-  session.core()->Submit(OtherCall{
+  session->core()->Submit(OtherCall{
       [done = std::move(done)](SessionCore& target) mutable { target.Close(std::move(done)); }});
 }
 

@@ -104,7 +104,7 @@ class CachedHold {
   // The slow path: waits for other threads and, if necessary, for the cluster. If the result is
   // granted, a section has begun. The lock in the result is always empty.
   AcquireResult Begin(const LockDeadline& deadline) {
-    if (slot_.is_inherited()) return ResultOf(AcquireStatus::kSessionLost, kClientEnded);
+    if (slot_.is_inherited()) return sessions_.RefuseInherited({Claim{name_}}, deadline);
     if (deadline.is_cancelled()) return ResultOf(AcquireStatus::kCancelled);
     LockingThread& thread = LockingThread::Current();
     if (owner_.load(std::memory_order_relaxed) == thread.id()) return AlreadyOwned();

@@ -43,16 +43,14 @@ void LockDeadline::Await(Mutex* mutex, CondVar* changed, absl::FunctionRef<bool(
     const MutexLock lock(mutex);
     return is_ready() || is_cancelled();
   };
-  client::Environment* const environment = client::Environment::Get();
-  if (environment != nullptr && !is_over())
-    environment->OnWait(is_over, BootClock::ToLocal(until_));
+  if (client::Environment* environment = client::Environment::Get(); environment != nullptr) {
+    if (!is_over()) environment->Sleep(is_over, BootClock::ToLocal(until_));
+    return;
+  }
 
   const MutexLock lock(mutex);
   while (!is_ready() && !has_passed()) {
-    if (environment != nullptr) {
-      // The thread that advances the simulated time does not notify this one, so poll.
-      changed->WaitUntil(mutex, std::chrono::steady_clock::now() + milliseconds(1));
-    } else if (has_limit()) {
+    if (has_limit()) {
       changed->WaitUntil(mutex, std::chrono::steady_clock::now() + (until_ - BootClock::now()));
     } else {
       changed->Wait(mutex);

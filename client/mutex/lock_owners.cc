@@ -58,7 +58,7 @@ void LockOwners::Retire(const std::shared_ptr<LockOwners>& owners) {
 }
 
 AcquireResult LockOwners::Lock(const LockDeadline& deadline, LockMode mode) {
-  if (process_.IsInherited()) return ResultOf(AcquireStatus::kSessionLost, kClientEnded);
+  if (process_.IsInherited()) return sessions_.RefuseInherited(claims_, deadline);
   AcquireResult result =
       LockingThread::Current().Lock(this, deadline, [&] { return Acquire(deadline, mode); });
   if (deadline.has_limit()) sessions_.LogAttempt(claims_, result);

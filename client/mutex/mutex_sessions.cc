@@ -142,6 +142,13 @@ AcquireResult MutexSessions::AcquireOnce(LockRequest request, const LockDeadline
   return result;
 }
 
+AcquireResult MutexSessions::RefuseInherited(const std::vector<Claim>& claims,
+                                             const LockDeadline& deadline) const {
+  AcquireResult result = ResultOf(AcquireStatus::kSessionLost, kClientEnded);
+  if (deadline.has_limit()) LogAttempt(claims, result);
+  return result;
+}
+
 void MutexSessions::LogAttempt(const std::vector<Claim>& claims,
                                const AcquireResult& result) const {
   const auto bit = [](AcquireStatus status) { return 1U << static_cast<uint32_t>(status); };

@@ -37,6 +37,9 @@ class MutexSessions {
   // Takes the result of a try_lock function. Logs the first failure of each kind, unless the lock was
   // merely busy. An outage is logged again after a success.
   void LogAttempt(const std::vector<Claim>& claims, const AcquireResult& result) const;
+  // Returns the result of an attempt in a forked child, and logs it in the same way.
+  AcquireResult RefuseInherited(const std::vector<Claim>& claims,
+                                const LockDeadline& deadline) const;
 
  private:
   MutexSessions(BlockingClient& client, std::shared_ptr<SessionSource> source);

@@ -30,7 +30,36 @@ std::thread StartIoThread(asio::io_context& context) {
   return std::thread([&context] { context.run(); });
 }
 
+struct CallbackExecutor {
+  [[nodiscard]] asio::execution_context& query(
+      asio::execution::context_t /*property*/) const noexcept {
+    return loop->context();
+  }
+  static constexpr auto query(asio::execution::blocking_t /*property*/) noexcept {
+    return asio::execution::blocking.never;
+  }
+  template <typename Function>
+  void execute(Function function) const {
+    loop->callbacks().Post(std::move(function));
+  }
+  bool operator==(const CallbackExecutor&) const noexcept = default;
+
+  std::shared_ptr<BackgroundLoop> loop;  // A timer on this executor may outlive the client.
+};
+
 }  // namespace
+
+asio::any_io_executor BackgroundLoop::callback_executor() {
+  return CallbackExecutor{shared_from_this()};
+}
+
+std::shared_ptr<void> KeepAlive(BackgroundLoop& background) {
+  return background.weak_from_this().lock();
+}
+
+void OnHandlerReturned(BackgroundLoop& background) {
+  if (!background.IsInherited()) background.RunIfStopped();
+}
 
 void PostCallback(BackgroundLoop& background, absl::AnyInvocable<void()> callback) {
   background.callbacks().Post(std::move(callback));
@@ -78,7 +107,7 @@ void BackgroundLoop::Stop(const std::function<void(std::function<void()> done)>&
     close([this] { context_.stop(); });
   });
   if (client::Environment* environment = client::Environment::Get(); environment != nullptr) {
-    environment->OnWait([this] { return context_.stopped(); }, kNeverLocal);
+    environment->OnWait([this] { return context_.stopped(); });
   }
   thread_.join();
   timer.cancel();

@@ -6,8 +6,10 @@
 #define LOCKD_CLIENT_NET_BACKGROUND_LOOP_H_
 
 #include <atomic>
+#include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
+#include <cstddef>
 #include <functional>
 #include <memory>
 #include <stop_token>
@@ -24,6 +26,8 @@ inline constexpr char kClientEnded[] =
 
 class BackgroundLoop : public std::enable_shared_from_this<BackgroundLoop> {
  public:
+  static constexpr size_t kThreads = 3;  // the I/O thread, and the two of CallbackThread
+
   [[nodiscard]] static std::shared_ptr<BackgroundLoop> Start();
   BackgroundLoop();
   ~BackgroundLoop();
@@ -40,6 +44,8 @@ class BackgroundLoop : public std::enable_shared_from_this<BackgroundLoop> {
 
   [[nodiscard]] boost::asio::io_context& context() { return context_; }
   [[nodiscard]] client::CallbackThread& callbacks() { return *callbacks_; }
+  // Returns an executor of context() that runs its work on the callback thread.
+  [[nodiscard]] boost::asio::any_io_executor callback_executor();
   // Returns true in a forked child, which has neither thread and must not take any mutex.
   [[nodiscard]] bool IsInherited() const { return process_.IsInherited(); }
   // Returns true once Stop has been called.

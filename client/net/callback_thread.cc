@@ -100,7 +100,7 @@ void CallbackThread::Finish() {
   const bool may_wait = !IsCurrent();
   if (Environment* environment = Environment::Get();
       environment != nullptr && may_wait && !IsIdle()) {
-    environment->OnWait([this] { return IsIdle(); }, kNeverLocal);
+    environment->OnWait([this] { return IsIdle(); });
   }
   const MutexLock lock(&mutex_);
   is_finishing_ = true;

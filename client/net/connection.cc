@@ -253,8 +253,7 @@ void Connection::OnRefused(CredentialKind kind, absl::string_view why) {
 
 // The listener must not be called from inside Dial.
 void Connection::FailLater(absl::string_view why) {
-  asio::post(loop_.strand,
-             [self = shared_from_this(), text = std::string(why)] { self->Fail(text); });
+  loop_.Schedule([self = shared_from_this(), text = std::string(why)] { self->Fail(text); });
 }
 
 void Connection::Fail(std::string why) {
@@ -288,7 +287,7 @@ void Connection::Resume(Listener* listener, LinkId link) {
   PassTo(listener, link);
   is_suspended_ = false;
   was_resumed_ = true;
-  asio::post(loop_.strand, [self = shared_from_this()] {
+  loop_.Schedule([self = shared_from_this()] {
     self->is_replaying_ = true;
     if (self->listener_ != nullptr) self->listener_->OnConnected(*self);
     self->is_replaying_ = false;

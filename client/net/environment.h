@@ -11,9 +11,8 @@
 #ifndef LOCKD_CLIENT_NET_ENVIRONMENT_H_
 #define LOCKD_CLIENT_NET_ENVIRONMENT_H_
 
+#include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/execution_context.hpp>
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/strand.hpp>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -28,7 +27,10 @@ class BackgroundLoop;
 
 namespace lockd::client {
 
-using Strand = boost::asio::strand<boost::asio::io_context::executor_type>;
+struct Loop;
+
+// A strand over the executor of a client.
+using Strand = boost::asio::any_io_executor;
 
 // The client's end of an in-process connection. Destroying it closes the connection.
 class Wire {
@@ -59,17 +61,21 @@ class Environment {
   [[nodiscard]] static LocalTime Now();
   static void SetTime(LocalTime now);
 
-  // Called when a client is created on this strand. The client keeps the result while it exists.
-  [[nodiscard]] virtual std::shared_ptr<void> Enter(const Strand& loop) = 0;
+  // Called when a client is created on this loop. The client keeps the result while it exists.
+  [[nodiscard]] virtual std::shared_ptr<void> Enter(const Loop& loop) = 0;
   // A BlockingClient has started this loop, which also runs callbacks on a separate thread.
   virtual void EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) = 0;
-  // Called when a timer of this io_context is set. Cancellations are not reported.
+  // Called when a BootTimer of this context is set. Cancellations are not reported.
   virtual void OnTimerSet(boost::asio::execution_context& context, LocalTime at) = 0;
+  // The same for the program's earliest Timer in some context. Asio holds its own mutex meanwhile.
+  virtual void CheckTimersAt(LocalTime at) = 0;
   [[nodiscard]] virtual std::unique_ptr<Wire> Dial(const std::string& address, const Strand& loop,
                                                    std::weak_ptr<WireListener> listener) = 0;
-  // Called before a thread blocks until `is_over` returns true or the time is `end`. It may return
-  // before either is the case.
-  virtual void OnWait(const std::function<bool()>& is_over, LocalTime end) = 0;
+  // Called before a thread blocks until another one makes `is_over` true and wakes it. It may return
+  // before that.
+  virtual void OnWait(const std::function<bool()>& is_over) = 0;
+  // Blocks until `is_over` returns true or the time is `end`. Any thread may call `is_over`.
+  virtual void Sleep(const std::function<bool()>& is_over, LocalTime end) = 0;
   [[nodiscard]] virtual uint64_t DrawSeed() = 0;
 
  protected:

@@ -1,16 +1,19 @@
 // Loop is the strand of one client, together with the state that its connections share, such as
 // resolved host names and the cluster id. All sockets and timers of the client use the strand, so
-// their handlers never run concurrently, however many threads run the io_context. Objects that open
+// their handlers never run concurrently, however many threads run the executor. Objects that open
 // connections keep a copy of the Loop.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_NET_LOOP_H_
 #define LOCKD_CLIENT_NET_LOOP_H_
 
+#include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/strand.hpp>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <utility>
@@ -55,22 +58,18 @@ class ClientPoller {
 class KeptConnections;
 
 struct Loop {
-  explicit Loop(boost::asio::io_context& context, std::shared_ptr<ClientTls> with_tls = {},
+  // With an `owner`, `executor` must be that of its io_context.
+  explicit Loop(const boost::asio::any_io_executor& executor,
+                std::shared_ptr<ClientTls> with_tls = {},
                 const std::shared_ptr<internal::BackgroundLoop>& owner = {},
-                const ClientOptions& options = {}, std::weak_ptr<KeptConnections> with_kept = {})
-      : strand(context.get_executor()),
-        background(owner.get()),
-        anchor(owner),
-        handlers(owner ? nullptr : &boost::asio::use_service<internal::HandlerQueue>(context)),
-        names(std::make_shared<net::Names>()),
-        warnings(std::make_shared<internal::Warnings>(options, MakeCompletionContext())),
-        tls(std::move(with_tls)),
-        kept(std::move(with_kept)) {
-    if (tls != nullptr) tls->set_warnings(warnings);
-    if (Environment* environment = Environment::Get(); environment != nullptr)
-      registration = environment->Enter(strand);
-  }
+                const ClientOptions& options = {}, std::weak_ptr<KeptConnections> with_kept = {});
 
+  // Posts `handler` to the strand. On an io_context, it avoids the cost of the type-erased executor.
+  template <typename Handler>
+  void Schedule(Handler handler) const {
+    if (io_strand.has_value()) return boost::asio::post(*io_strand, std::move(handler));
+    boost::asio::post(strand, absl::AnyInvocable<void()>(std::move(handler)));
+  }
   // Runs `handler` on the strand, even if the BlockingClient has been destroyed. The caller must
   // hold a handle of the client.
   template <typename Handler>
@@ -78,7 +77,7 @@ struct Loop {
     if (HandOver::IsInterrupted()) return;
     {
       const HandOver hand_over;
-      boost::asio::post(strand, std::move(handler));
+      Schedule(std::move(handler));
     }
     if (background != nullptr) background->RunIfStopped();
   }
@@ -98,17 +97,18 @@ struct Loop {
   // For a BlockingClient, the result shares ownership of the BackgroundLoop. A handler in that
   // loop's own io_context must therefore not keep it for long.
   [[nodiscard]] internal::CompletionContext MakeCompletionContext() const {
-    return {.io = {anchor.lock(), &strand.get_inner_executor().context()},
-            .background = background,
-            .handlers = handlers};
+    return {.io = {anchor.lock(), io}, .background = background, .handlers = handlers};
   }
 
+  std::shared_ptr<internal::HandlerQueue> handlers;  // null for a BlockingClient
+  // Both are empty unless the executor is that of an io_context.
+  boost::asio::io_context* io;
+  std::optional<boost::asio::strand<boost::asio::io_context::executor_type>> io_strand;
   Strand strand;
   std::shared_ptr<void> registration;  // with the Environment of a test, or null
-  // Both are null if the io_context belongs to the program.
+  // Both are null if the executor belongs to the program.
   internal::BackgroundLoop* background;
   std::weak_ptr<internal::BackgroundLoop> anchor;
-  internal::HandlerQueue* handlers;  // null for a BlockingClient
   std::shared_ptr<net::Names> names;
   std::shared_ptr<const internal::Warnings> warnings;
   std::shared_ptr<ClientTls> tls;       // null for plain TCP

@@ -11,20 +11,14 @@ namespace lockd::client {
 
 void PauseFor(std::chrono::milliseconds pause, const std::stop_token& stop) {
   pause = Saturated(pause);
+  if (Environment* environment = Environment::Get(); environment != nullptr) {
+    return environment->Sleep([&stop] { return stop.stop_requested(); },
+                              BootClock::ToLocal(BootClock::now() + pause));
+  }
   std::mutex mutex;
   std::condition_variable_any never;
   std::unique_lock<std::mutex> guard(mutex);
-  const auto wait = [&](std::chrono::milliseconds time) {
-    never.wait_for(guard, stop, time, [] { return false; });
-  };
-  Environment* const environment = Environment::Get();
-  if (environment == nullptr) return wait(pause);
-
-  const BootClock::time_point end = BootClock::now() + pause;
-  const auto is_over = [&] { return stop.stop_requested() || BootClock::now() >= end; };
-  environment->OnWait(is_over, BootClock::ToLocal(end));
-  // The thread that advances the simulated time does not notify this one, so poll.
-  while (!is_over()) wait(std::chrono::milliseconds(1));
+  never.wait_for(guard, stop, pause, [] { return false; });
 }
 
 }  // namespace lockd::client

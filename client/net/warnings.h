@@ -36,6 +36,10 @@ class Warnings {
   void WarnUnlessQuiet(const std::string& text) const {
     if (!is_quiet_) Warn(text);
   }
+  // For the end of the execution context, when the objects of `on_warning` may be gone.
+  void PrintUnlessQuiet(absl::string_view text) const {
+    if (!is_quiet_) PrintWarning(text);
+  }
   // Warns of each name once a minute, however many requests wait for it.
   void WarnOfLongWait(absl::string_view name) const;
 

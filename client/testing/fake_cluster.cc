@@ -138,7 +138,11 @@ class FakeCluster::Impl {
   }
 
   OtherClient& other_client() {
-    if (!other_client_state.has_value()) other_client_state.emplace(*environment, client_options());
+    if (!other_client_state.has_value()) {
+      ClientOptions options = client_options();
+      options.quiet = true;
+      other_client_state.emplace(*environment, std::move(options));
+    }
     return *other_client_state;
   }
 

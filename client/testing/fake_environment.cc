@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <utility>
 
@@ -81,6 +82,10 @@ void AwaitThread(asio::io_context& context, Signal& done) {
   }
 }
 
+asio::execution_context& ContextOfStrand(const Strand& strand) {
+  return asio::query(strand, asio::execution::context);
+}
+
 WallTime WallNow() {
   const auto since_epoch = std::chrono::system_clock::now().time_since_epoch();
   return WallTime(std::chrono::duration_cast<std::chrono::milliseconds>(since_epoch).count());
@@ -107,8 +112,10 @@ FakeEnvironment::FakeEnvironment(size_t nodes) : nodes_(nodes, LocalClock::Now()
 
 // ---- For clients
 
-FakeEnvironment::Place& FakeEnvironment::PlaceOf(asio::io_context& context) {
+FakeEnvironment::Place& FakeEnvironment::PlaceOf(asio::execution_context& context,
+                                                 asio::io_context* io) {
   const auto [place, is_new] = places_.try_emplace(&context);
+  if (io != nullptr) place->second.io = io;
   if (!is_new) return place->second;
   asio::use_service<Farewell>(context).Add([weak = weak_from_this(), &context] {
     if (const std::shared_ptr<FakeEnvironment> environment = weak.lock()) {
@@ -118,10 +125,10 @@ FakeEnvironment::Place& FakeEnvironment::PlaceOf(asio::io_context& context) {
   return place->second;
 }
 
-std::shared_ptr<void> FakeEnvironment::Enter(const Strand& loop) {
+std::shared_ptr<void> FakeEnvironment::Enter(const client::Loop& loop) {
   const auto probe = std::make_shared<StrandProbe>(loop);
   const MutexLock lock(&mutex_);
-  Place& place = PlaceOf(loop.get_inner_executor().context());
+  Place& place = PlaceOf(ContextOfStrand(loop.strand), loop.io);
   std::erase_if(place.strands, [](const auto& strand) { return strand.expired(); });
   place.strands.push_back(probe);
   return probe;
@@ -129,20 +136,34 @@ std::shared_ptr<void> FakeEnvironment::Enter(const Strand& loop) {
 
 void FakeEnvironment::EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) {
   const MutexLock lock(&mutex_);
-  PlaceOf(loop->context()).background = loop;
+  PlaceOf(loop->context(), &loop->context()).background = loop;
 }
 
-void FakeEnvironment::Leave(asio::io_context* context) {
+void FakeEnvironment::Leave(asio::execution_context* context) {
   const MutexLock lock(&mutex_);
   places_.erase(context);
 }
 
 void FakeEnvironment::OnTimerSet(asio::execution_context& context, LocalTime at) {
   const MutexLock lock(&mutex_);
-  const auto place = places_.find(static_cast<asio::io_context*>(&context));
+  const auto place = places_.find(&context);
   if (place == places_.end()) return;
   place->second.timers.insert(at);
   if (at <= Now()) ++events_;
+}
+
+void FakeEnvironment::CheckTimersAt(LocalTime at) {
+  const MutexLock lock(&checks_mutex_);
+  checks_.insert(at);
+}
+
+uint64_t FakeEnvironment::CountEvents() {
+  const MutexLock lock(&checks_mutex_);
+  for (const LocalTime at : std::exchange(checks_, {})) {
+    for (auto& [context, place] : places_) place.timers.insert(at);
+    if (at <= Now()) ++events_;
+  }
+  return events_;
 }
 
 std::unique_ptr<Wire> FakeEnvironment::Dial(const std::string& address, const Strand& loop,
@@ -151,7 +172,7 @@ std::unique_ptr<Wire> FakeEnvironment::Dial(const std::string& address, const St
   const MutexLock lock(&mutex_);
   const Client client{.loop = loop,
                       .listener = std::move(listener),
-                      .is_exempt = &loop.get_inner_executor().context() == exempt_};
+                      .is_exempt = &ContextOfStrand(loop) == exempt_};
   if (is_unreachable_ && !client.is_exempt) {
     return std::make_unique<FakeWire>(shared_from_this(), kNone);
   }
@@ -192,20 +213,29 @@ void FakeEnvironment::OnHungUp(ConnectionId connection) {
   }
 }
 
-void FakeEnvironment::OnWait(const std::function<bool()>& is_over, LocalTime end) {
+// Only the test's thread advances the time. A callback that waits for the time is parked, so that
+// the test's thread does not wait for that callback in turn.
+void FakeEnvironment::OnWait(const std::function<bool()>& is_over) {
+  if (std::this_thread::get_id() == thread_) return Sleep(is_over, kNeverLocal);
+  client::CallbackThread::Park(is_over);
+}
+
+void FakeEnvironment::Sleep(const std::function<bool()>& is_over, LocalTime end) {
   if (std::this_thread::get_id() != thread_) {
-    // Only the test's thread advances the time. A callback that waits for the time is parked, so
-    // that the test's thread does not wait for that callback in turn.
     {
       const MutexLock lock(&mutex_);
       wait_ends_.insert(end);
     }
-    client::CallbackThread::Park([&] { return is_over() || Now() >= end; });
+    const auto has_ended = [&] { return is_over() || BootClock::Read() >= end; };
+    client::CallbackThread::Park(has_ended);
+    const std::shared_ptr<FakeEnvironment> self = shared_from_this();  // The test may end first.
+    self->other_threads_.Sleep(has_ended);
     return;
   }
-  LOCKD_CHECK(AdvanceUntil(is_over, std::min(end, AddMs(Now(), kWaitMsMax))) || Now() >= end,
-              "a call has waited for a day of simulated time; it may be waiting for something "
-              "that its own thread has to do?");
+  LOCKD_CHECK(
+      AdvanceUntil(is_over, std::min(end, AddMs(Now(), kWaitMsMax)), is_over) || Now() >= end,
+      "a call has waited for a day of simulated time; it may be waiting for something "
+      "that its own thread has to do?");
 }
 
 uint64_t FakeEnvironment::DrawSeed() {
@@ -309,19 +339,36 @@ void FakeEnvironment::PassOnLate(ConnectionId connection) {
 
 void FakeEnvironment::Drive(asio::io_context& context) {
   const MutexLock lock(&mutex_);
-  PlaceOf(context).is_driven = true;
+  PlaceOf(context, &context).is_driven = true;
 }
 
-void FakeEnvironment::Settle() {
+void FakeEnvironment::Settle(const std::function<bool()>& is_over) {
   CheckThread();
+  const auto count_events = [this] {
+    const MutexLock lock(&mutex_);
+    return CountEvents();
+  };
+  // A thread may leave work for a driven context, so clients run again after all have blocked.
+  for (bool were_blocked = false;;) {
+    const uint64_t events = count_events();
+    const size_t threads = OtherThreads::Count();
+    if (const size_t of_clients = SettleClients();
+        std::max(threads, OtherThreads::Count()) <= of_clients)
+      return;
+    if (!other_threads_.AwaitBlocked(is_over)) return;
+    if (std::exchange(were_blocked, true) && count_events() == events) return;
+  }
+}
+
+size_t FakeEnvironment::SettleClients() {
   for (;;) {
-    std::vector<asio::io_context*> contexts;
+    std::vector<asio::execution_context*> contexts;
     // The references keep a callback from destroying an io_context while it is drained.
     std::vector<std::shared_ptr<internal::BackgroundLoop>> backgrounds;
     uint64_t events = 0;
     {
       const MutexLock lock(&mutex_);
-      events = events_;
+      events = CountEvents();
       for (const auto& [context, place] : places_) {
         if (place.background.has_value()) {
           std::shared_ptr<internal::BackgroundLoop> loop = place.background->lock();
@@ -338,7 +385,7 @@ void FakeEnvironment::Settle() {
     };
     const uint64_t callbacks = count_callbacks();
     bool is_drained = true;
-    for (asio::io_context* context : contexts) is_drained &= Drain(*context);
+    for (asio::execution_context* context : contexts) is_drained &= Drain(*context);
     if (!is_drained) {
       std::this_thread::yield();
       continue;
@@ -346,13 +393,17 @@ void FakeEnvironment::Settle() {
     for (const auto& loop : backgrounds) loop->callbacks().Settle();
     if (count_callbacks() != callbacks) continue;
     const MutexLock lock(&mutex_);
-    if (events_ == events) return;
+    if (CountEvents() != events) continue;
+    const auto runs = [](const auto& loop) { return !loop->is_stopping(); };
+    return internal::BackgroundLoop::kThreads *
+           static_cast<size_t>(std::count_if(backgrounds.begin(), backgrounds.end(), runs));
   }
 }
 
-bool FakeEnvironment::AdvanceUntil(const std::function<bool()>& condition, LocalTime end) {
+bool FakeEnvironment::AdvanceUntil(const std::function<bool()>& condition, LocalTime end,
+                                   const std::function<bool()>& is_over) {
   for (bool has_input = true;; has_input = Step(end)) {
-    if (has_input) Settle();
+    if (has_input) Settle(is_over);
     if (condition()) return true;
     if (Now() >= end) return false;
   }
@@ -360,7 +411,7 @@ bool FakeEnvironment::AdvanceUntil(const std::function<bool()>& condition, Local
 
 bool FakeEnvironment::Step(LocalTime end) {
   const MutexLock lock(&mutex_);
-  const uint64_t events = events_;
+  const uint64_t events = CountEvents();
   LocalTime timer = wait_ends_.empty() ? kNeverLocal : *wait_ends_.begin();
   for (const auto& [context, place] : places_) {
     if (!place.timers.empty()) timer = std::min(timer, *place.timers.begin());
@@ -376,7 +427,8 @@ bool FakeEnvironment::Step(LocalTime end) {
 // Runs the ready handlers of an io_context in its own thread, by posting a handler that polls it.
 // If timers are due, that handler waits on an expired timer instead, which makes Asio check all
 // timers.
-bool FakeEnvironment::Drain(asio::io_context& context) {
+bool FakeEnvironment::Drain(asio::execution_context& context) {
+  asio::io_context* io = nullptr;
   bool is_driven = false;
   bool has_due_timers = false;
   std::vector<std::weak_ptr<StrandProbe>> strands;
@@ -384,22 +436,30 @@ bool FakeEnvironment::Drain(asio::io_context& context) {
     const MutexLock lock(&mutex_);
     const auto place = places_.find(&context);
     if (place == places_.end()) return true;
+    io = place->second.io;
     is_driven = place->second.is_driven;
     strands = place->second.strands;
     has_due_timers =
         std::erase_if(place->second.timers, [](LocalTime timer) { return timer <= Now(); }) > 0;
   }
+  if (io == nullptr) {  // Settle waits for its threads.
+    for (const std::weak_ptr<StrandProbe>& strand : strands) {
+      const std::shared_ptr<StrandProbe> probe = strand.lock();
+      if (probe != nullptr && std::exchange(has_due_timers, false)) WakeTimers(probe->strand());
+    }
+    return true;
+  }
   if (is_driven) {
-    if (context.stopped()) context.restart();
-  } else if (context.stopped()) {
+    if (io->stopped()) io->restart();
+  } else if (io->stopped()) {
     return true;
   }
   const auto drained = std::make_shared<Signal>();
   // The signal is set when the handler is destroyed: after it has run, or with the io_context.
   std::shared_ptr<void> end(nullptr, [drained](void*) { drained->Set(); });
   const auto busy = std::make_shared<Signal>();
-  auto run_all = [&context, strands = std::move(strands), busy, end = std::move(end)] {
-    while (context.poll() > 0) {
+  auto run_all = [io, strands = std::move(strands), busy, end = std::move(end)] {
+    while (io->poll() > 0) {
     }
     for (const std::weak_ptr<StrandProbe>& strand : strands) {
       const std::shared_ptr<StrandProbe> probe = strand.lock();
@@ -408,17 +468,38 @@ bool FakeEnvironment::Drain(asio::io_context& context) {
   };
   if (has_due_timers) {
     using Timer = client::BootTimer::Base;
-    const auto timer = std::make_shared<Timer>(context, BootClock::time_point());
+    const auto timer = std::make_shared<Timer>(*io, BootClock::time_point());
     timer->async_wait(
         [timer, run_all = std::move(run_all)](const boost::system::error_code&) { run_all(); });
   } else {
-    asio::post(context, std::move(run_all));
+    asio::post(*io, std::move(run_all));
   }
-  if (!is_driven) AwaitThread(context, *drained);
+  if (!is_driven) AwaitThread(*io, *drained);
   while (is_driven && !drained->IsSet()) {
-    if (context.run_one() == 0) context.restart();
+    if (io->run_one() == 0) io->restart();
   }
   return !busy->IsSet();
+}
+
+// The context may have been stopped, so the wait has a limit, and is not repeated until it responds.
+void FakeEnvironment::WakeTimers(const Strand& strand) {
+  const auto woken = std::make_shared<Signal>();
+  auto timer = std::make_shared<asio::steady_timer>(strand);
+  auto pending = std::make_shared<bool>();
+  {
+    const MutexLock lock(&mutex_);
+    std::weak_ptr<void>& check = PlaceOf(ContextOfStrand(strand), nullptr).timer_check;
+    if (!check.expired()) return;
+    check = pending;
+  }
+  timer->async_wait(
+      [timer, woken, pending = std::move(pending)](const boost::system::error_code&) mutable {
+        pending.reset();
+        woken->Set();
+      });
+  const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(3);
+  while (!woken->Await() && std::chrono::steady_clock::now() < end) {
+  }
 }
 
 void FakeEnvironment::CheckThread() {

@@ -2,7 +2,7 @@
 // test's thread advances the time from one event to the next:
 //
 //   time ──► the nodes run, and the timers of clients expire
-//        ──► every io_context with a client runs until it is idle     (Settle)
+//        ──► clients and the test's other threads run until they are idle     (Settle)
 //        ──► time
 //
 // Between the test's calls, clients and nodes still do all work that takes no time. A node handles
@@ -27,6 +27,7 @@
 
 #include "client/net/environment.h"
 #include "client/testing/nodes.h"
+#include "client/testing/other_threads.h"
 #include "client/testing/strand_probe.h"
 #include "protocol/base/mutex.h"
 #include "protocol/base/time.h"
@@ -39,20 +40,24 @@ class FakeEnvironment final : public client::Environment,
   explicit FakeEnvironment(size_t nodes);
 
   // -- for clients --
-  std::shared_ptr<void> Enter(const client::Strand& loop) override;
+  std::shared_ptr<void> Enter(const client::Loop& loop) override;
   void EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) override;
   void OnTimerSet(boost::asio::execution_context& context, LocalTime at) override;
+  void CheckTimersAt(LocalTime at) override;
   std::unique_ptr<client::Wire> Dial(const std::string& address, const client::Strand& loop,
                                      std::weak_ptr<client::WireListener> listener) override;
-  void OnWait(const std::function<bool()>& is_over, LocalTime end) override;
+  void OnWait(const std::function<bool()>& is_over) override;
+  void Sleep(const std::function<bool()>& is_over, LocalTime end) override;
   uint64_t DrawSeed() override;
 
   // -- time --
-  // Runs nodes and clients until they are idle, without advancing the time.
-  void Settle();
+  // Runs nodes, clients and other threads until they are idle, without advancing the time. It stops
+  // waiting for the other threads when `is_over` returns true.
+  void Settle(const std::function<bool()>& is_over = {});
   // Advances the time until `condition` returns true, but not beyond `end`. Returns false if the
-  // condition was never true.
-  bool AdvanceUntil(const std::function<bool()>& condition, LocalTime end);
+  // condition was never true. `is_over` is for Settle.
+  bool AdvanceUntil(const std::function<bool()>& condition, LocalTime end,
+                    const std::function<bool()>& is_over = {});
   // Makes Settle and AdvanceUntil run this io_context, which has no thread of its own.
   void Drive(boost::asio::io_context& context);
 
@@ -78,8 +83,10 @@ class FakeEnvironment final : public client::Environment,
  private:
   class FakeWire;
 
-  // An io_context that has clients.
+  // An execution context that has clients.
   struct Place {
+    boost::asio::io_context* io = nullptr;  // null unless the context is known to be one
+    std::weak_ptr<void> timer_check;        // lives until the context has served WakeTimers
     bool is_driven = false;
     std::optional<std::weak_ptr<internal::BackgroundLoop>> background;  // of a BlockingClient
     std::set<LocalTime> timers;  // expiry times, including those of cancelled timers
@@ -103,13 +110,20 @@ class FakeEnvironment final : public client::Environment,
 
   void OnSent(node::ConnectionId connection, std::string bytes);
   void OnHungUp(node::ConnectionId connection);
-  Place& PlaceOf(boost::asio::io_context& context) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void Leave(boost::asio::io_context* context);
+  Place& PlaceOf(boost::asio::execution_context& context, boost::asio::io_context* io)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Leave(boost::asio::execution_context* context);
 
   // Advances the time to the next event, but not beyond `end`. Returns true if clients have work.
   bool Step(LocalTime end);
-  // Returns false if a client of this io_context may still have work.
-  [[nodiscard]] bool Drain(boost::asio::io_context& context);
+  // Returns the number of threads that belong to BlockingClients.
+  size_t SettleClients();
+  // Returns false if a client of this context may still have work.
+  [[nodiscard]] bool Drain(boost::asio::execution_context& context);
+  // Makes a context that cannot be polled, such as a thread pool, check its timers.
+  void WakeTimers(const client::Strand& strand);
+  // Passes the times of CheckTimersAt to all places, and returns `events_`.
+  uint64_t CountEvents() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void SettleNodes() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void PassOn(Nodes::Answer answer) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Delivers the delayed replies of this connection now.
@@ -119,11 +133,15 @@ class FakeEnvironment final : public client::Environment,
   void CheckThread();
 
   const std::thread::id thread_ = std::this_thread::get_id();
+  OtherThreads other_threads_;
+
+  Mutex checks_mutex_;  // No other mutex is taken under it.
+  std::set<LocalTime> checks_ ABSL_GUARDED_BY(checks_mutex_);
 
   Mutex mutex_;
   const boost::asio::io_context* exempt_ ABSL_GUARDED_BY(mutex_) = nullptr;
   Nodes nodes_ ABSL_GUARDED_BY(mutex_);
-  std::map<boost::asio::io_context*, Place> places_ ABSL_GUARDED_BY(mutex_);
+  std::map<boost::asio::execution_context*, Place> places_ ABSL_GUARDED_BY(mutex_);
   std::map<node::ConnectionId, Client> clients_ ABSL_GUARDED_BY(mutex_);
   std::set<LocalTime> wait_ends_ ABSL_GUARDED_BY(mutex_);  // the deadlines of other threads
   std::deque<LateAnswer> late_ ABSL_GUARDED_BY(mutex_);

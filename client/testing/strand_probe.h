@@ -15,12 +15,15 @@
 
 #include "client/net/environment.h"
 #include "client/net/handler_queue.h"
+#include "client/net/loop.h"
 
 namespace lockd::testing {
 
 class StrandProbe {
  public:
-  explicit StrandProbe(client::Strand strand) : strand_(std::move(strand)) {}
+  explicit StrandProbe(const client::Loop& loop) : strand_(loop.strand), handlers_(loop.handlers) {}
+
+  [[nodiscard]] const client::Strand& strand() const { return strand_; }
 
   // Returns true if another thread has taken the strand or runs a handler. After 3 s of real time it
   // returns false, because a handler of the program may be waiting for the test.
@@ -33,9 +36,7 @@ class StrandProbe {
     }
     const std::shared_ptr<RealClock::time_point> end = wait_end_.lock();
     if (end != nullptr) return now < *end;
-    auto& handlers =
-        boost::asio::use_service<internal::HandlerQueue>(strand_.get_inner_executor().context());
-    if (!handlers.IsBusyElsewhere()) {
+    if (handlers_ == nullptr || !handlers_->IsBusyElsewhere()) {
       handlers_wait_end_.reset();
       return false;
     }
@@ -47,7 +48,8 @@ class StrandProbe {
   using RealClock = std::chrono::steady_clock;
   static constexpr std::chrono::seconds kWaitMax{3};
 
-  client::Strand strand_;
+  const client::Strand strand_;
+  const std::shared_ptr<internal::HandlerQueue> handlers_;
   std::weak_ptr<RealClock::time_point> wait_end_;  // owned by the handler that is still queued
   std::optional<RealClock::time_point> handlers_wait_end_;
 };

@@ -16,13 +16,19 @@ lockd_test(client_cluster_test LABEL scenario EXTRA
   DEPS lockd_c_api lockd_node_env lockd_testing)
 add_dependencies(threaded_tests client_cluster_test)
 
-# The compiler warns about the mistake in this file, and about nothing else.
+# The job `newest` runs this one too, because Asio's conventions depend on the version of Boost.
+lockd_test(client_asio_test LABEL scenario EXTRA
+  SOURCES api/asio_conventions_test.cc api/guarded_work_test.cc testing/worker_threads_test.cc
+  DEPS lockd_testing)
+add_dependencies(threaded_tests client_asio_test)
+
+# The compiler warns about the mistakes in this file, and about nothing else.
 add_test(NAME client/dropped_lock_warnings
-  COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -Wall -Wextra -Werror -Wno-error=deprecated-declarations
+  COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -Wall -Wextra -Werror -Wno-error=deprecated-declarations -Wno-error=unused-result
           -isystem ${PROJECT_SOURCE_DIR}/client/include
           -isystem ${PROJECT_BINARY_DIR}/include ${CMAKE_CURRENT_SOURCE_DIR}/api/dropped_lock_warnings.cc)
 set_tests_properties(client/dropped_lock_warnings PROPERTIES LABELS unit-extra TIMEOUT 300
-  PASS_REGULAR_EXPRESSION "warning: [^\n]*the lock is released at the end of this expression"
+  PASS_REGULAR_EXPRESSION "warning: [^\n]*the lock is released at the end of this expression.*warning: ignoring[^\n]*(deferred|nodiscard).*warning: ignoring.*warning: ignoring"
   FAIL_REGULAR_EXPRESSION "error:")
 
 # The public interface over sockets, against scripted nodes, a node in this process, and lockd processes.

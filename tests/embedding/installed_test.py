@@ -93,9 +93,16 @@ class Link(Installation):
               lockd::Client(io, {}).OpenSession({}, [](auto) {});
             }""", *OTHER_ASIO, mismatches=["RTTI_setting", "Asio_thread_local_storage", "Asio_atomics"])
 
-    def test_accepts_blocking_calls_without_rtti(self):
+    def test_accepts_a_blocking_client_without_rtti(self):
         self.link("""#include <lockd/blocking_client.h>
-            int main() { return lockd::BlockingClient().Acquire("job").lock.held(); }""", "-fno-rtti")
+            #include <future>
+            int main() {
+              lockd::BlockingClient client;
+              std::promise<lockd::AcquireStatus> done;
+              client.async().Acquire("", {}, [&](auto result) { done.set_value(result.status); });  // invalid, so it dials nothing
+              return done.get_future().get() != client.Acquire("").status;
+            }""", "-fno-rtti")
+        self.execute("./a.out")
 
 
 class FakeCluster(Installation):

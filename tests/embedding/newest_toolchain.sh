@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # usage: tests/embedding/newest_toolchain.sh [TARGET...]
-# Builds lockd in build/newest with the compiler and the libraries of newest_toolchain.txt, and runs the fast tests.
+# Builds lockd in build/newest with the compiler and the libraries of newest_toolchain.txt, and runs the fast tests
+# and those of Asio's conventions.
 # Warnings are errors. The last line is `N passed, N failed`. With targets, it only builds those.
 # The packages take 2 GB in ~/.cache/lockd/newest-toolchain. All checkouts share them, and so share the compiler cache.
 set -euo pipefail
@@ -30,10 +31,15 @@ cp "$pins" build/newest/pins.txt
 CC=$prefix/bin/gcc CXX=$prefix/bin/g++ cmake -B build/newest -G Ninja --log-level=WARNING \
   -DCMAKE_MAKE_PROGRAM="$prefix/bin/ninja" -DCMAKE_PREFIX_PATH="$prefix" \
   -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG='-O0 -g0' -DLOCKD_WERROR=ON
-cmake --build build/newest -j "$cores" --target "${@:-fast_tests}" -- -k 0
+targets=("$@")
+(($# > 0)) || targets=(fast_tests client_asio_test)
+cmake --build build/newest -j "$cores" --target "${targets[@]}" -- -k 0
 if (($# > 0)); then exit 0; fi
 
 # The hygiene tests check the sources, not what was built.
 run_tests newest -LE 'slow|extra|hygiene' -E '_NOT_BUILT$'
+fast=("$passed" "$failed")
+run_tests newest -R '^client_asio_test/'
+passed=$((passed + fast[0])) failed=$((failed + fast[1]))
 say_counts
 ((failed == 0))

@@ -12,8 +12,9 @@
 // ElectionOptions::on_retry receives the text of its exception.
 //
 // If the task ends while it still leads, the election resigns, and returns OK or rethrows the
-// task's exception. A cancellation of the election cancels the task, and then does the same. Asio's
-// operation_aborted in a cancelled task is no failure. Other results are those of LeaderElection::Run.
+// task's exception. A cancellation of the election, or Client::Close, cancels the task, and then does
+// the same. Asio's operation_aborted in a cancelled task is no failure. Other results are those of
+// LeaderElection::Run. Client::Leader looks up the current leader.
 //
 // With g++ 12, store the options in a variable before the co_await, as above (session.h).
 //

@@ -84,9 +84,9 @@ class BlockingSession {
                                       const std::stop_token& stop = {}) const {
     return Acquire(names, AcquireOptions{.wait = lockd::TimeToWait(wait)}, stop);
   }
-  template <typename Names = internal::AcquireList, std::same_as<std::stop_token> StopToken>
-  [[nodiscard]] AcquireResult Acquire(const Names& names, const StopToken& stop) const
-      requires(std::is_convertible_v<const Names&, std::string> || internal::OtherNames<Names>) {
+  template <internal::AnyNames Names = internal::AcquireList,
+            std::same_as<std::stop_token> StopToken>
+  [[nodiscard]] AcquireResult Acquire(const Names& names, const StopToken& stop) const {
     return Acquire(names, AcquireOptions(), stop);
   }
   // The general form, for a value, deadlock detection, or names with different modes.
@@ -179,6 +179,22 @@ class BlockingClient {
   [[nodiscard]] AcquireResult Acquire(internal::NameRef name, AcquireOptions options = {},
                                       const std::stop_token& stop = {}) {
     return Acquire(LockRequest::For(name, options), stop);
+  }
+  // The other forms are those of BlockingSession: Acquire({"a", "b"}), Acquire("a", 1.5s), Acquire("a", stop).
+  template <internal::NamesBeyondRef Names = internal::AcquireList>
+  [[nodiscard]] AcquireResult Acquire(const Names& names, AcquireOptions options = {},
+                                      const std::stop_token& stop = {}) {
+    return Acquire(internal::RequestFor(names, options), stop);
+  }
+  template <internal::AnyNames Names = internal::AcquireList, typename Rep, typename Period>
+  [[nodiscard]] AcquireResult Acquire(const Names& names, std::chrono::duration<Rep, Period> wait,
+                                      const std::stop_token& stop = {}) {
+    return Acquire(names, AcquireOptions{.wait = lockd::TimeToWait(wait)}, stop);
+  }
+  template <internal::AnyNames Names = internal::AcquireList,
+            std::same_as<std::stop_token> StopToken>
+  [[nodiscard]] AcquireResult Acquire(const Names& names, const StopToken& stop) {
+    return Acquire(names, AcquireOptions(), stop);
   }
   [[nodiscard]] AcquireResult Acquire(LockRequest request, const std::stop_token& stop = {});
   // These two work as those of BlockingSession.

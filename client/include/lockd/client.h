@@ -2,7 +2,7 @@
 // makes admin calls.
 //
 //   asio::awaitable<void> Work(lockd::Client& client) {
-//     lockd::AcquireResult result = co_await client.Acquire("a", {.wait = 5s}, asio::use_awaitable);
+//     lockd::AcquireResult result = co_await client.Acquire("a", 5s);
 //     if (result) co_await Write(result.lock.token());
 //   }
 //
@@ -21,25 +21,30 @@
 // learns the addresses of all members, so it survives the replacement of the endpoints. New
 // sessions and reads start at the endpoints, so one of them must still be a member.
 //
+// The last argument of each call is an Asio completion token. The default is asio::deferred, so a call
+// without one starts only when it is awaited. Close, Release and ReleaseUnused have no default.
+//
 // Every call supports cancellation of any type, and then completes with Cancelled unless it has
 // already finished. An admin call that completes with Cancelled or Unavailable may have taken
 // effect. The first call of a client with several endpoints may take 0.5 s to notice a
 // cancellation. Any call fails with FailedPrecondition if the endpoints belong to several clusters.
 //
-// The io_context must outlive the client and everything that comes from it. Any number of threads
-// may run it, and handlers and stop callbacks then run concurrently. It also sends the keep-alives,
-// so they must not block all its threads. If they may, use BlockingClient::async(), which has a
-// thread for callbacks.
+// The execution context must outlive the client and everything that comes from it. Any number of
+// threads may run it. Unless the executor is a strand, handlers and stop callbacks then run
+// concurrently. The executor also sends the keep-alives, so handlers must not block it. If they may,
+// use BlockingClient::async(), which has a thread for callbacks.
 //
-// Threading: any. Handlers run on their own executor, by default on the io_context.
+// Threading: any. Handlers run on their own executor, by default on the client's.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_CLIENT_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_CLIENT_H_
 
-#include <boost/asio/associated_cancellation_slot.hpp>
-#include <boost/asio/async_result.hpp>
+#include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
+#include <chrono>
+#include <concepts>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -56,6 +61,7 @@
 #include <lockd/options.h>
 #include <lockd/records.h>
 #include <lockd/session.h>
+#include <lockd/time_to_wait.h>
 #include <lockd/watch.h>
 
 namespace lockd {
@@ -64,13 +70,24 @@ namespace internal {
 struct ClientShared;
 class SessionSource;
 
-void StartAcquire(std::shared_ptr<SessionSource> source, LockRequest request,
+// Checks the options; draws the seed.
+std::shared_ptr<ClientShared> MakeClientShared(const boost::asio::any_io_executor& executor,
+                                               ClientOptions options,
+                                               const std::shared_ptr<BackgroundLoop>& background);
+
+void StartAcquire(const std::shared_ptr<ClientShared>& shared,
+                  std::shared_ptr<SessionSource> source, LockRequest request,
                   boost::asio::cancellation_slot slot, Completion<AcquireResult> done);
 void StartOpen(std::shared_ptr<ClientShared> shared, SessionOptions options,
                boost::asio::cancellation_slot slot, Completion<absl::StatusOr<Session>> done);
 void StartResume(std::shared_ptr<ClientShared> shared, std::string ticket,
                  boost::asio::cancellation_slot slot,
                  Completion<absl::StatusOr<ResumedSession>> done);
+void StartClose(std::shared_ptr<ClientShared> shared, boost::asio::cancellation_slot slot,
+                Completion<absl::Status> done);
+void StartLeader(std::shared_ptr<ClientShared> shared, std::string name, ReadOptions options,
+                 boost::asio::cancellation_slot slot,
+                 Completion<absl::StatusOr<std::optional<HoldRecord>>> done);
 
 // Starts a read or an admin call. The library defines the calls, and instantiates this template for
 // each of them.
@@ -100,12 +117,45 @@ struct UnlockCall;
 
 class Client {
  public:
-  Client(boost::asio::io_context& context, ClientOptions options);
+  using executor_type = boost::asio::any_io_executor;
+
+  Client(const executor_type& executor, ClientOptions options)
+      : Client(internal::MakeClientShared(executor, std::move(options), nullptr)) {
+    internal::build::CheckSharedContext();
+  }
+  Client(boost::asio::io_context& context, ClientOptions options)
+      : Client(context.get_executor(), std::move(options)) {}
+  // Takes any other execution context, such as an asio::thread_pool.
+  template <std::derived_from<boost::asio::execution_context> Context>
+  Client(Context& context, ClientOptions options)
+      : Client(context.get_executor(), std::move(options)) {}
   // Internal: for BlockingClient.
   explicit Client(std::shared_ptr<internal::ClientShared> shared);
+  // Pending calls and holds continue without the client. To end them, call Close.
   ~Client();
   Client(Client&&) noexcept;
   Client& operator=(Client&&) noexcept;
+
+  // For BlockingClient::async(), the executor runs its work on the callback thread.
+  [[nodiscard]] executor_type get_executor() const noexcept {
+    internal::build::CheckSharedContext();
+    return context_.executor();
+  }
+
+  // void(absl::Status). Shuts the client down, so that io_context::run can return. It cancels the
+  // pending calls, including watches, WaitForLoss and RunElection, but not releases or SetValue.
+  // Later calls on the client are cancelled too.
+  //
+  // Holds stay valid. The call completes when the program has released or lost those of Acquire and
+  // RunElection, and their sessions have ended. Do not await it while you keep such a hold. A session
+  // from OpenSession or ResumeSession stays open until you close or drop it.
+  //
+  // The result is DeadlineExceeded if the cluster has not confirmed the end. After Cancelled, the
+  // close continues in the background.
+  template <typename CompletionToken>
+  auto Close(CompletionToken&& token) {
+    return Initiate<absl::Status>(&internal::StartClose, std::forward<CompletionToken>(token));
+  }
 
   // void(AcquireResult). Acquires the lock in the client's own session (ClientOptions::session).
   // The client opens that session when it needs one, and opens another after a loss. It closes the
@@ -117,20 +167,35 @@ class Client {
   //
   // Locks are not re-entrant: two acquires of one name exclude each other, as those of two processes
   // do. A cancellation completes with kCancelled, and leaves nothing held or queued.
-  template <typename CompletionToken>
-  auto Acquire(internal::NameRef name, AcquireOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto Acquire(internal::NameRef name, AcquireOptions options = {}, CompletionToken&& token = {}) {
     return Acquire(LockRequest::For(name, options), std::forward<CompletionToken>(token));
   }
-  // The general form, for several names, a value or deadlock detection.
-  template <typename CompletionToken>
-  auto Acquire(LockRequest request, CompletionToken&& token) {
-    return Initiate<AcquireResult>(
-        [source = source_](const std::shared_ptr<internal::ClientShared>&, LockRequest wanted,
-                           boost::asio::cancellation_slot slot,
-                           internal::Completion<AcquireResult> done) {
-          internal::StartAcquire(source, std::move(wanted), slot, std::move(done));
-        },
-        std::forward<CompletionToken>(token), std::move(request));
+  // Takes several names as a list or a std::vector<std::string>. The options apply to every name.
+  template <internal::NamesBeyondRef Names = internal::AcquireList,
+            typename CompletionToken = internal::DefaultToken>
+  auto Acquire(const Names& names, AcquireOptions options = {}, CompletionToken&& token = {}) {
+    return Acquire(internal::RequestFor(names, options), std::forward<CompletionToken>(token));
+  }
+  // Takes only a timeout, of any duration type.
+  template <internal::AnyNames Names = internal::AcquireList, typename Rep, typename Period,
+            typename CompletionToken = internal::DefaultToken>
+  auto Acquire(const Names& names, std::chrono::duration<Rep, Period> wait,
+               CompletionToken&& token = {}) {
+    return Acquire(names, AcquireOptions{.wait = lockd::TimeToWait(wait)},
+                   std::forward<CompletionToken>(token));
+  }
+  // Takes the default options.
+  template <internal::AnyNames Names = internal::AcquireList,
+            internal::TokenAfterNames CompletionToken>
+  auto Acquire(const Names& names, CompletionToken&& token) {
+    return Acquire(names, AcquireOptions(), std::forward<CompletionToken>(token));
+  }
+  // The general form, for a value, deadlock detection, or names with different modes.
+  template <typename CompletionToken = internal::DefaultToken>
+  auto Acquire(LockRequest request, CompletionToken&& token = {}) {
+    return Initiate<AcquireResult>(&internal::StartAcquire, std::forward<CompletionToken>(token),
+                                   source_, std::move(request));
   }
 
   // void(absl::StatusOr<Session>). Fails with Unavailable if no leader replies within the operation
@@ -138,10 +203,15 @@ class Client {
   //
   // After a cancellation, the client closes the session in the background if the cluster has opened
   // it. If no reply arrives within the operation timeout, that empty session expires by its TTL.
-  template <typename CompletionToken>
-  auto OpenSession(SessionOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto OpenSession(SessionOptions options, CompletionToken&& token = {}) {
     return Initiate<absl::StatusOr<Session>>(
         &internal::StartOpen, std::forward<CompletionToken>(token), std::move(options));
+  }
+  // Not a default argument, which g++ 12 would destroy twice in a co_await (session.h).
+  template <typename CompletionToken = internal::DefaultToken>
+  auto OpenSession() {
+    return OpenSession({}, CompletionToken());
   }
 
   // void(absl::StatusOr<ResumedSession>). Takes over a session and its locks, with a ticket from
@@ -151,38 +221,46 @@ class Client {
   //
   // After Cancelled, the ticket is unused. Once the call has connected to a node, it ignores
   // cancellation, because giving up could lose the locks.
-  template <typename CompletionToken>
-  auto ResumeSession(std::string ticket, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto ResumeSession(std::string ticket, CompletionToken&& token = {}) {
     return Initiate<absl::StatusOr<ResumedSession>>(
         &internal::StartResume, std::forward<CompletionToken>(token), std::move(ticket));
   }
 
   // void(absl::StatusOr<LockRecord>). A name that was never used is a free lock.
-  template <typename CompletionToken>
-  auto GetLock(std::string name, ReadOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto GetLock(std::string name, ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::GetLockCall, absl::StatusOr<LockRecord>>(
         std::forward<CompletionToken>(token), std::move(name), options);
+  }
+
+  // void(absl::StatusOr<std::optional<HoldRecord>>). Returns the hold of the leader of this election
+  // (async_election.h), or nullopt if there is no leader.
+  template <typename CompletionToken = internal::DefaultToken>
+  auto Leader(std::string name, ReadOptions options = {}, CompletionToken&& token = {}) {
+    return Initiate<absl::StatusOr<std::optional<HoldRecord>>>(
+        &internal::StartLeader, std::forward<CompletionToken>(token), std::move(name), options);
   }
 
   // void(absl::StatusOr<std::vector<LockRecord>>). Lists the held locks with this prefix, in order
   // of name. The list is read in pages, so a lock that is acquired or released during the call may
   // be missing. A free lock that is about to pass to a waiter can appear too, without holders.
-  template <typename CompletionToken>
-  auto ListLocks(std::string prefix, ReadOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto ListLocks(std::string prefix, ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::ListLocksCall, absl::StatusOr<std::vector<LockRecord>>>(
         std::forward<CompletionToken>(token), std::move(prefix), options);
   }
 
   // void(absl::StatusOr<std::vector<SessionRecord>>). Lists all sessions in order of id.
-  template <typename CompletionToken>
-  auto ListSessions(ReadOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto ListSessions(ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::ListSessionsCall, absl::StatusOr<std::vector<SessionRecord>>>(
         std::forward<CompletionToken>(token), options);
   }
 
   // void(absl::StatusOr<NodeStatus>). Returns the status of the node at this address.
-  template <typename CompletionToken>
-  auto GetStatus(std::string endpoint, ReadOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto GetStatus(std::string endpoint, ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::GetStatusCall, absl::StatusOr<NodeStatus>>(
         std::forward<CompletionToken>(token), std::move(endpoint), options);
   }
@@ -193,16 +271,16 @@ class Client {
   // void(absl::StatusOr<UnlockRecord>). Ends the hold of another client, or frees a delayed name.
   // The next waiter gets the lock when the holder has confirmed the loss, or after the TTL of the
   // holder's session at the latest. Needs a cluster at feature level 2.
-  template <typename CompletionToken>
-  auto Unlock(std::string name, UnlockOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto Unlock(std::string name, UnlockOptions options, CompletionToken&& token = {}) {
     return InitiateCall<internal::UnlockCall, absl::StatusOr<UnlockRecord>>(
         std::forward<CompletionToken>(token), std::move(name), std::move(options));
   }
 
   // void(absl::StatusOr<EndSessionRecord>). Ends the session of another client with all its locks,
   // in the same way as Unlock.
-  template <typename CompletionToken>
-  auto EndSession(SessionId session, EndSessionOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto EndSession(SessionId session, EndSessionOptions options, CompletionToken&& token = {}) {
     return InitiateCall<internal::EndSessionCall, absl::StatusOr<EndSessionRecord>>(
         std::forward<CompletionToken>(token), session, std::move(options));
   }
@@ -210,23 +288,23 @@ class Client {
   // void(absl::StatusOr<TransferRecord>). Transfers the leadership to node `to`, or to the most up-
   // to-date node if `to` is zero. If the reply is lost, the client repeats the request, which with
   // zero may transfer the leadership twice.
-  template <typename CompletionToken>
-  auto TransferLeadership(NodeId to, ReadOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto TransferLeadership(NodeId to, ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::TransferCall, absl::StatusOr<TransferRecord>>(
         std::forward<CompletionToken>(token), to, options);
   }
 
   // void(absl::StatusOr<FeatureLevelRecord>). Raises the cluster's feature level now, if every
   // member supports it. Older versions of lockd cannot join afterwards.
-  template <typename CompletionToken>
-  auto RaiseFeatureLevel(ReadOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto RaiseFeatureLevel(ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::RaiseFeatureLevelCall, absl::StatusOr<FeatureLevelRecord>>(
         std::forward<CompletionToken>(token), options);
   }
 
   // void(absl::StatusOr<std::vector<Setting>>). Returns the cluster-wide limits.
-  template <typename CompletionToken>
-  auto GetSettings(ReadOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto GetSettings(ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::GetSettingsCall, absl::StatusOr<std::vector<Setting>>>(
         std::forward<CompletionToken>(token), options);
   }
@@ -235,15 +313,16 @@ class Client {
   // settings. After InvalidArgument nothing has changed, and the message gives the allowed values.
   // If the reply is lost, the client repeats the request, which may undo another operator's
   // concurrent change of the same settings.
-  template <typename CompletionToken>
-  auto ChangeSettings(std::vector<Setting> changes, ReadOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto ChangeSettings(std::vector<Setting> changes, ReadOptions options = {},
+                      CompletionToken&& token = {}) {
     return InitiateCall<internal::ChangeSettingsCall, absl::StatusOr<std::vector<Setting>>>(
         std::forward<CompletionToken>(token), std::move(changes), options);
   }
 
   // void(absl::StatusOr<Policy>). Returns the access policy (ACL) from the leader.
-  template <typename CompletionToken>
-  auto GetPolicy(ReadOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto GetPolicy(ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::GetPolicyCall, absl::StatusOr<Policy>>(
         std::forward<CompletionToken>(token), options);
   }
@@ -252,8 +331,8 @@ class Client {
   // InvalidArgument nothing has changed. One cause is a policy that would keep this client from
   // setting the next one. A large policy is sent in chunks, each with its own timeout, and takes
   // effect atomically.
-  template <typename CompletionToken>
-  auto SetPolicy(Policy policy, ReadOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto SetPolicy(Policy policy, ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::SetPolicyCall, absl::Status>(std::forward<CompletionToken>(token),
                                                                std::move(policy), options);
   }
@@ -262,8 +341,8 @@ class Client {
   // address, and completes when the change is committed. If the reply is lost, the client repeats
   // the request: an add then completes with kDone and the same id, and a removal with
   // kNoSuchMember. After Unavailable, repeat the call or list the members.
-  template <typename CompletionToken>
-  auto ChangeMembers(MemberChange change, ReadOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto ChangeMembers(MemberChange change, ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::ChangeMembersCall, absl::StatusOr<ChangeMembersRecord>>(
         std::forward<CompletionToken>(token), std::move(change), options);
   }
@@ -273,8 +352,9 @@ class Client {
   // was committed before the call, unless `stale` is set. Fails with ResourceExhausted if the node
   // cannot write it now, and with Unavailable if the node does not reply or is behind, or if there
   // is no leader.
-  template <typename CompletionToken>
-  auto TakeSnapshot(std::string endpoint, SnapshotOptions options, CompletionToken&& token) {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto TakeSnapshot(std::string endpoint, SnapshotOptions options = {},
+                    CompletionToken&& token = {}) {
     return InitiateCall<internal::TakeSnapshotCall, absl::StatusOr<SnapshotRecord>>(
         std::forward<CompletionToken>(token), std::move(endpoint), options);
   }
@@ -286,9 +366,9 @@ class Client {
   // timeout applies to each chunk, and the client reconnects if necessary. Returns OK if the
   // content is complete and its checksum matches, NotFound if the node no longer has the snapshot,
   // and DataLoss if the node cannot read it or the checksum differs.
-  template <typename CompletionToken>
+  template <typename CompletionToken = internal::DefaultToken>
   auto ReadSnapshot(std::string endpoint, SnapshotRecord snapshot, SnapshotSink sink,
-                    ReadOptions options, CompletionToken&& token) {
+                    ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::ReadSnapshotCall, absl::Status>(
         std::forward<CompletionToken>(token), std::move(endpoint), std::move(snapshot),
         std::move(sink), options);
@@ -299,9 +379,9 @@ class Client {
   // void(absl::Status). Makes a backup that the node's metrics count: does what ReadSnapshot does,
   // calls `commit`, and confirms its success to the node. If the call fails although `commit` has
   // succeeded, the backup is saved but may not be counted.
-  template <typename CompletionToken>
+  template <typename CompletionToken = internal::DefaultToken>
   auto SaveSnapshot(std::string endpoint, SnapshotRecord snapshot, SnapshotSink sink,
-                    SnapshotCommit commit, ReadOptions options, CompletionToken&& token) {
+                    SnapshotCommit commit, ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::SaveSnapshotCall, absl::Status>(
         std::forward<CompletionToken>(token), std::move(endpoint), std::move(snapshot),
         std::move(sink), std::move(commit), options);
@@ -313,15 +393,8 @@ class Client {
   // start(std::shared_ptr<internal::ClientShared>, args..., slot, internal::Completion<Result>).
   template <typename Result, typename Start, typename CompletionToken, typename... Args>
   auto Initiate(Start start, CompletionToken&& token, Args... args) {
-    return boost::asio::async_initiate<CompletionToken, void(Result)>(
-        [](auto handler, Start start_function, const internal::CompletionContext& context,
-           std::shared_ptr<internal::ClientShared> shared, Args... arguments) {
-          const boost::asio::cancellation_slot slot =
-              boost::asio::get_associated_cancellation_slot(handler);
-          start_function(std::move(shared), std::move(arguments)..., slot,
-                         internal::MakeCompletion<Result>(std::move(handler), context));
-        },
-        token, start, context_, shared(), std::move(args)...);
+    return internal::Initiate<Result>(context_, start, std::forward<CompletionToken>(token),
+                                      shared(), std::move(args)...);
   }
   // Internal: Initiate for the reads and the admin calls.
   template <typename Call, typename Result, typename CompletionToken, typename... Args>

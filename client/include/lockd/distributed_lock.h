@@ -17,7 +17,7 @@
 // does not grant it to another client before that deadline. Any amount of time may pass between a
 // check and the next action, so a resource that needs strict exclusion must check the token.
 //
-// The io_context of the Client must outlive all locks.
+// The execution context of the Client must outlive all locks.
 //
 // Threading: any thread may call the const functions. Only one thread at a time may move, release
 // or destroy a lock. Handlers run as session.h describes, even after the lock was released. For a
@@ -25,8 +25,6 @@
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_DISTRIBUTED_LOCK_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_DISTRIBUTED_LOCK_H_
 
-#include <boost/asio/associated_cancellation_slot.hpp>
-#include <boost/asio/async_result.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
 #include <chrono>
@@ -52,7 +50,7 @@ namespace lockd {
 class BlockingSession;
 class DistributedLock;
 
-struct ConvertResult {
+struct [[nodiscard]] ConvertResult {
   ConvertStatus status = ConvertStatus::kUnavailable;
   std::string message;                       // human-readable; may be empty
   std::chrono::milliseconds retry_after{0};  // set with kLimit
@@ -74,9 +72,9 @@ void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
                  Completion<ReleaseStatus> done);
 void WaitForLoss(const std::shared_ptr<HoldState>& hold, boost::asio::cancellation_slot slot,
                  Completion<absl::Status> done);
-void SetHoldValue(const HoldState& hold, std::string value, boost::asio::cancellation_slot slot,
-                  Completion<SetValueStatus> done);
-void ConvertHold(const HoldState& hold, LockMode mode, ConvertOptions options,
+void SetHoldValue(const std::shared_ptr<HoldState>& hold, std::string value,
+                  boost::asio::cancellation_slot slot, Completion<SetValueStatus> done);
+void ConvertHold(const std::shared_ptr<HoldState>& hold, LockMode mode, ConvertOptions options,
                  boost::asio::cancellation_slot slot, Completion<ConvertResult> done);
 
 // Owns a hold from the call of Release until Asio starts the operation. That never happens in a
@@ -96,13 +94,12 @@ class PendingRelease {
     if (hold_ != nullptr) Drop();
   }
 
-  [[nodiscard]] bool empty() const { return hold_ == nullptr; }
+  explicit operator bool() const { return hold_ != nullptr; }
   // Starts the release. This copy is never dropped, so no other one can become the last.
-  template <typename Handler>
-  void Start(Handler&& handler, const CompletionContext& context) {
-    ReleaseHold(hold_, is_unused_,
-                MakeCompletion<ReleaseStatus>(std::forward<Handler>(handler), context));
-    hold_.reset();
+  static void Start(PendingRelease self, boost::asio::cancellation_slot /*slot*/,
+                    Completion<ReleaseStatus>&& done) {
+    ReleaseHold(self.hold_, self.is_unused_, std::move(done));
+    self.hold_.reset();
   }
 
  private:
@@ -156,21 +153,10 @@ class DistributedLock {
 
   // void(absl::Status). Completes with the reason when the lock is lost, with OK when it is released
   // or destroyed, and with Cancelled after a cancellation. The lock may be moved meanwhile.
-  template <typename CompletionToken>
-  auto WaitForLoss(CompletionToken&& token) const {
-    return boost::asio::async_initiate<CompletionToken, void(absl::Status)>(
-        [](auto handler, const internal::CompletionContext& context,
-           const std::shared_ptr<internal::HoldState>& hold) {
-          if (hold == nullptr) {
-            internal::PostResult(std::move(handler), DistributedLock().ToStatus(), context);
-            return;
-          }
-          const boost::asio::cancellation_slot slot =
-              boost::asio::get_associated_cancellation_slot(handler);
-          internal::WaitForLoss(
-              hold, slot, internal::MakeCompletion<absl::Status>(std::move(handler), context));
-        },
-        token, context_, hold_);
+  template <typename CompletionToken = internal::DefaultToken>
+  auto WaitForLoss(CompletionToken&& token = {}) const {
+    return internal::Initiate<absl::Status, &NoLoss>(context_, &internal::WaitForLoss,
+                                                     std::forward<CompletionToken>(token), hold_);
   }
 
   // With AcquireOptions::wants_notice, the token is stopped when this lock blocks another request.
@@ -211,45 +197,20 @@ class DistributedLock {
   // After a cancellation or timeout, the call completes when the outcome is certain: the lock is
   // unchanged, or the result is kConverted. Without a connection, this may take until the session
   // is lost.
-  template <typename CompletionToken>
-  auto Convert(LockMode mode, ConvertOptions options, CompletionToken&& token) const {
-    return boost::asio::async_initiate<CompletionToken, void(ConvertResult)>(
-        [](auto handler, const internal::CompletionContext& context,
-           const std::shared_ptr<internal::HoldState>& hold, LockMode new_mode,
-           ConvertOptions convert_options) {  // NOLINT(performance-unnecessary-value-param): moved
-          if (hold == nullptr) {
-            internal::PostResult(std::move(handler),
-                                 ConvertResult{.status = ConvertStatus::kNoHold, .message = {}},
-                                 context);
-            return;
-          }
-          const boost::asio::cancellation_slot slot =
-              boost::asio::get_associated_cancellation_slot(handler);
-          internal::ConvertHold(
-              *hold, new_mode, std::move(convert_options), slot,
-              internal::MakeCompletion<ConvertResult>(std::move(handler), context));
-        },
-        token, context_, hold_, mode, std::move(options));
+  template <typename CompletionToken = internal::DefaultToken>
+  auto Convert(LockMode mode, ConvertOptions options = {}, CompletionToken&& token = {}) const {
+    return internal::Initiate<ConvertResult, &NoConversion>(context_, &internal::ConvertHold,
+                                                            std::forward<CompletionToken>(token),
+                                                            hold_, mode, std::move(options));
   }
 
   // void(SetValueStatus). Replaces the value that readers of the lock see (LockRequest::value).
   // Changes take effect in the order of the calls. A cancellation does not undo the change.
-  template <typename CompletionToken>
-  auto SetValue(std::string value, CompletionToken&& token) const {
-    return boost::asio::async_initiate<CompletionToken, void(SetValueStatus)>(
-        [](auto handler, const internal::CompletionContext& context,
-           const std::shared_ptr<internal::HoldState>& hold, std::string new_value) {
-          if (hold == nullptr) {
-            internal::PostResult(std::move(handler), SetValueStatus::kNotHeld, context);
-            return;
-          }
-          const boost::asio::cancellation_slot slot =
-              boost::asio::get_associated_cancellation_slot(handler);
-          internal::Completion<SetValueStatus> done =
-              internal::MakeCompletion<SetValueStatus>(std::move(handler), context);
-          internal::SetHoldValue(*hold, std::move(new_value), slot, std::move(done));
-        },
-        token, context_, hold_, std::move(value));
+  template <typename CompletionToken = internal::DefaultToken>
+  auto SetValue(std::string value, CompletionToken&& token = {}) const {
+    return internal::Initiate<SetValueStatus, &NoValue>(context_, &internal::SetHoldValue,
+                                                        std::forward<CompletionToken>(token), hold_,
+                                                        std::move(value));
   }
   // If the latest SetValue completed with kLimit, returns a message with the limit or quota that
   // was reached. Otherwise returns an empty string.
@@ -279,18 +240,17 @@ class DistributedLock {
   friend class BlockingSession;
   friend const std::shared_ptr<internal::HoldState>& internal::StateOf(const DistributedLock& lock);
 
+  // The results of an empty lock.
+  static absl::Status NoLoss() { return DistributedLock().ToStatus(); }
+  static ConvertResult NoConversion() { return {.status = ConvertStatus::kNoHold, .message = {}}; }
+  static SetValueStatus NoValue() { return SetValueStatus::kNotHeld; }
+  static ReleaseStatus NoRelease() { return ReleaseStatus::kNotHeld; }
+
   template <typename CompletionToken>
   auto StartRelease(bool is_unused, CompletionToken&& token) {
-    return boost::asio::async_initiate<CompletionToken, void(ReleaseStatus)>(
-        [](auto handler, const internal::CompletionContext& context,
-           internal::PendingRelease release) {
-          if (release.empty()) {
-            internal::PostResult(std::move(handler), ReleaseStatus::kNotHeld, context);
-            return;
-          }
-          release.Start(std::move(handler), context);
-        },
-        token, context_, internal::PendingRelease(std::move(hold_), is_unused));
+    return internal::Initiate<ReleaseStatus, &NoRelease>(
+        context_, &internal::PendingRelease::Start, std::forward<CompletionToken>(token),
+        internal::PendingRelease(std::move(hold_), is_unused));
   }
 
   internal::CompletionContext context_;  // remains after a release or a move
@@ -304,7 +264,7 @@ inline const std::shared_ptr<internal::HoldState>& internal::StateOf(const Distr
 // The result owns the lock, so keep it for as long as the lock is needed. Testing a temporary, as
 // in `if (client.Acquire("a"))`, causes a compiler warning. To only find out whether a lock was
 // available, call granted().
-struct AcquireResult {
+struct [[nodiscard]] AcquireResult {
   AcquireStatus status = AcquireStatus::kUnavailable;
   DistributedLock lock;                      // set with kGranted
   std::string message;                       // human-readable; empty if granted

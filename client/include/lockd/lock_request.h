@@ -8,9 +8,9 @@
 //
 // The result is one DistributedLock with one token. Its names cannot be released separately.
 //
-// The Acquire of a session also takes a list of names. That list takes literals, character arrays, strings and string views, but no plain
-// pointers. Acquire({p, q}) takes two pointers as the ends of ONE name, as std::string does. Write
-// LockRequest::For({p, q}) for two names.
+// Acquire also takes a list of names. That list takes literals, character arrays, strings and string
+// views, but no plain pointers. A session's Acquire({p, q}) takes two pointers as the ends of ONE
+// name, as std::string does. Write LockRequest::For({p, q}) for two names.
 //
 // Requests for several names never deadlock with each other, in whatever order they list the names.
 // While a request waits for one name, the cluster may reserve its other names for it.
@@ -152,6 +152,20 @@ template <typename T>
 concept OtherNames = !std::is_convertible_v<const T&, std::string> && requires(const T& names) {
   LockRequest::For(names);
 };
+template <typename T>
+concept AnyNames = std::is_convertible_v<const T&, std::string> || OtherNames<T>;
+// What the Acquire of a client accepts in place of a NameRef.
+template <typename T>
+concept NamesBeyondRef = AnyNames<T> && !std::is_convertible_v<const T&, NameRef>;
+
+template <AnyNames Names>
+LockRequest RequestFor(const Names& names, const AcquireOptions& options) {
+  if constexpr (OtherNames<Names>) {
+    return LockRequest::For(names, options);
+  } else {
+    return LockRequest::For(std::string(names), options);
+  }
+}
 }  // namespace internal
 
 }  // namespace lockd

@@ -57,7 +57,8 @@ struct SessionOptions {
   std::chrono::milliseconds keep_alive_interval{0};
   // If an operator revokes a hold, the next holder waits until this one is released or destroyed,
   // for at most the TTL. Otherwise the client confirms the loss at once, while the old work may still
-  // run. The holds from Acquire of a client always behave as if this were true.
+  // run. A client's Acquire, elections and scheduled jobs always behave as if this were true, and
+  // RunWhileHeld delays the confirmation until it returns.
   bool confirms_revocation_at_release = false;
 };
 

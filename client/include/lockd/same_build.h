@@ -153,12 +153,16 @@ void lockd_and_the_program_must_be_built_with_the_same_Asio_namespace(boost::asi
 }();
 
 // Checks the settings that matter only if Asio objects pass between the program and the library.
-// internal::Initiation calls it, so a program that makes only blocking calls may use -fno-rtti.
 [[maybe_unused]] static inline void CheckAsynchronousUse() {
-  lockd_and_the_program_must_be_built_with_the_same_RTTI_setting(nullptr);
   lockd_and_the_program_must_be_built_with_the_same_Asio_thread_local_storage(nullptr);
   lockd_and_the_program_must_be_built_with_the_same_Asio_atomics(nullptr);
   lockd_and_the_program_must_be_built_with_the_same_Asio_namespace(nullptr);
+}
+
+// Checks what matters only if both use the services of one execution context. A program with a
+// BlockingClient may therefore use -fno-rtti.
+[[maybe_unused]] static inline void CheckSharedContext() {
+  lockd_and_the_program_must_be_built_with_the_same_RTTI_setting(nullptr);
 }
 
 }  // namespace lockd::internal::build

@@ -14,13 +14,13 @@
 // Locks are not re-entrant: two acquires of one name in the same session exclude each other.
 //
 // The session stays open while a copy of this handle or one of its locks exists, and is then closed
-// in the background. The io_context of the Client must outlive the session and its locks.
+// in the background. The execution context of the Client must outlive the session and its locks.
 //
 // With g++ 12, store SessionOptions and a LockRequest in variables before a co_await, as above.
 // That compiler destroys an aggregate with strings twice if it is created inside the expression.
 //
-// Every asynchronous function takes any Asio completion token. Cancellation, of any type, has this
-// effect:
+// Every asynchronous function takes any Asio completion token (client.h). Cancellation, of any type,
+// has this effect:
 //
 //   Acquire                  completes with kCancelled, and leaves nothing held
 //   Convert                  leaves the lock unchanged, unless it is too late (distributed_lock.h)
@@ -28,13 +28,11 @@
 //   Release, ReleaseUnused   none; they complete within the operation timeout
 //   WriteTicket              none; it does not wait
 //
-// Threading: any. Handlers run on their own executor, by default on the Client's io_context or on
+// Threading: any. Handlers run on their own executor, by default on the Client's executor or on
 // the callback thread of the BlockingClient.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_SESSION_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_SESSION_H_
 
-#include <boost/asio/associated_cancellation_slot.hpp>
-#include <boost/asio/async_result.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
 #include <chrono>
@@ -63,13 +61,18 @@ namespace lockd {
 namespace internal {
 class SessionOwner;
 const CompletionContext& ContextOf(const SessionOwner& session);
-void AcquireLock(const SessionOwner& session, std::string name, AcquireOptions options,
-                 boost::asio::cancellation_slot slot, Completion<AcquireResult> done);
-void AcquireLocks(const SessionOwner& session, LockRequest request,
+void AcquireLock(const std::shared_ptr<SessionOwner>& session, std::string name,
+                 AcquireOptions options, boost::asio::cancellation_slot slot,
+                 Completion<AcquireResult> done);
+void AcquireLocks(const std::shared_ptr<SessionOwner>& session, LockRequest request,
                   boost::asio::cancellation_slot slot, Completion<AcquireResult> done);
-void CloseSession(SessionOwner& session, boost::asio::cancellation_slot slot,
+void CloseSession(const std::shared_ptr<SessionOwner>& session, boost::asio::cancellation_slot slot,
                   Completion<absl::Status> done);
-void WriteTicket(SessionOwner& session, Completion<absl::StatusOr<std::string>> done);
+void WriteTicket(const std::shared_ptr<SessionOwner>& session, boost::asio::cancellation_slot slot,
+                 Completion<absl::StatusOr<std::string>> done);
+
+template <typename T>
+concept TokenAfterNames = NotDuration<T> && !std::is_convertible_v<T, AcquireOptions>;
 }  // namespace internal
 
 // The times that a watchdog needs to act before the deadline.
@@ -87,52 +90,45 @@ class Session {
 
   // void(AcquireResult). The cluster grants a lock in order of arrival. Waiters with compatible
   // modes get it together.
-  template <typename CompletionToken, std::convertible_to<std::string> Name = std::string>
-  auto Acquire(Name&& name, AcquireOptions options, CompletionToken&& token) const {
-    return boost::asio::async_initiate<CompletionToken, void(AcquireResult)>(
-        [](auto handler, const std::shared_ptr<internal::SessionOwner>& session,
-           std::string lock_name, AcquireOptions acquire_options) {
-          const boost::asio::cancellation_slot slot =
-              boost::asio::get_associated_cancellation_slot(handler);
-          internal::Completion<AcquireResult> done = internal::MakeCompletion<AcquireResult>(
-              std::move(handler), internal::ContextOf(*session));
-          internal::AcquireLock(*session, std::move(lock_name), acquire_options, slot,
-                                std::move(done));
-        },
-        token, owner(), std::string(std::forward<Name>(name)), options);
+  template <typename CompletionToken = internal::DefaultToken,
+            std::convertible_to<std::string> Name = std::string>
+  auto Acquire(Name&& name, AcquireOptions options = {}, CompletionToken&& token = {}) const {
+    return Initiate<AcquireResult>(&internal::AcquireLock, std::forward<CompletionToken>(token),
+                                   std::string(std::forward<Name>(name)), options);
   }
   // Takes a string view, or several names as a list or a std::vector<std::string>. The options
   // apply to every name.
-  template <internal::OtherNames Names = internal::AcquireList, typename CompletionToken>
-  auto Acquire(const Names& names, AcquireOptions options, CompletionToken&& token) const {
+  template <internal::OtherNames Names = internal::AcquireList,
+            typename CompletionToken = internal::DefaultToken>
+  auto Acquire(const Names& names, AcquireOptions options = {},
+               CompletionToken&& token = {}) const {
     return Acquire(LockRequest::For(names, options), std::forward<CompletionToken>(token));
   }
   // Takes two plain pointers as the ends of one name (lock_request.h).
-  template <typename CompletionToken>
-  auto Acquire(internal::PointerPair name, AcquireOptions options, CompletionToken&& token) const {
+  template <typename CompletionToken = internal::DefaultToken>
+  auto Acquire(internal::PointerPair name, AcquireOptions options = {},
+               CompletionToken&& token = {}) const {
     return Acquire(name.ToName(), options, std::forward<CompletionToken>(token));
   }
   // Takes only a timeout, of any duration type.
   template <typename Names = internal::AcquireList, typename Rep, typename Period,
-            typename CompletionToken>
+            typename CompletionToken = internal::DefaultToken>
   auto Acquire(const Names& names, std::chrono::duration<Rep, Period> wait,
-               CompletionToken&& token) const {
+               CompletionToken&& token = {}) const {
     return Acquire(names, AcquireOptions{.wait = lockd::TimeToWait(wait)},
                    std::forward<CompletionToken>(token));
   }
+  // Takes the default options.
+  template <internal::AnyNames Names = internal::AcquireList,
+            internal::TokenAfterNames CompletionToken>
+  auto Acquire(const Names& names, CompletionToken&& token) const {
+    return Acquire(names, AcquireOptions(), std::forward<CompletionToken>(token));
+  }
   // The general form, for a value, deadlock detection, or names with different modes.
-  template <typename CompletionToken>
-  auto Acquire(LockRequest request, CompletionToken&& token) const {
-    return boost::asio::async_initiate<CompletionToken, void(AcquireResult)>(
-        [](auto handler, const std::shared_ptr<internal::SessionOwner>& session,
-           LockRequest lock_request) {
-          const boost::asio::cancellation_slot slot =
-              boost::asio::get_associated_cancellation_slot(handler);
-          internal::Completion<AcquireResult> done = internal::MakeCompletion<AcquireResult>(
-              std::move(handler), internal::ContextOf(*session));
-          internal::AcquireLocks(*session, std::move(lock_request), slot, std::move(done));
-        },
-        token, owner(), std::move(request));
+  template <typename CompletionToken = internal::DefaultToken>
+  auto Acquire(LockRequest request, CompletionToken&& token = {}) const {
+    return Initiate<AcquireResult>(&internal::AcquireLocks, std::forward<CompletionToken>(token),
+                                   std::move(request));
   }
 
   // void(absl::Status). Ends the session and releases its locks. The result is DeadlineExceeded if
@@ -140,15 +136,7 @@ class Session {
   // TTL at the latest. After Cancelled, the close continues in the background.
   template <typename CompletionToken>
   auto Close(CompletionToken&& token) const {
-    return boost::asio::async_initiate<CompletionToken, void(absl::Status)>(
-        [](auto handler, const std::shared_ptr<internal::SessionOwner>& session) {
-          const boost::asio::cancellation_slot slot =
-              boost::asio::get_associated_cancellation_slot(handler);
-          internal::CloseSession(*session, slot,
-                                 internal::MakeCompletion<absl::Status>(
-                                     std::move(handler), internal::ContextOf(*session)));
-        },
-        token, owner());
+    return Initiate<absl::Status>(&internal::CloseSession, std::forward<CompletionToken>(token));
   }
 
   // void(absl::StatusOr<std::string>). Returns a ticket with which another process takes over the
@@ -162,14 +150,10 @@ class Session {
   // A ticket is a secret that gives access to the session. It is text without spaces, and works
   // once. The result is FailedPrecondition, and nothing changes, if the session is not open or a
   // lock is being converted. Needs a cluster at feature level 2.
-  template <typename CompletionToken>
-  auto WriteTicket(CompletionToken&& token) const {
-    return boost::asio::async_initiate<CompletionToken, void(absl::StatusOr<std::string>)>(
-        [](auto handler, const std::shared_ptr<internal::SessionOwner>& session) {
-          internal::WriteTicket(*session, internal::MakeCompletion<absl::StatusOr<std::string>>(
-                                              std::move(handler), internal::ContextOf(*session)));
-        },
-        token, owner());
+  template <typename CompletionToken = internal::DefaultToken>
+  auto WriteTicket(CompletionToken&& token = {}) const {
+    return Initiate<absl::StatusOr<std::string>>(&internal::WriteTicket,
+                                                 std::forward<CompletionToken>(token));
   }
 
   [[nodiscard]] SessionId id() const;
@@ -189,6 +173,12 @@ class Session {
   friend class BlockingSession;
   friend struct internal::Internals;
 
+  template <typename Result, typename Start, typename CompletionToken, typename... Args>
+  auto Initiate(Start start, CompletionToken&& token, Args&&... args) const {
+    return internal::Initiate<Result>(internal::ContextOf(*owner()), start,
+                                      std::forward<CompletionToken>(token), owner_,
+                                      std::forward<Args>(args)...);
+  }
   // Aborts the process if the handle is empty.
   [[nodiscard]] const std::shared_ptr<internal::SessionOwner>& owner() const;
 

@@ -32,8 +32,6 @@
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_WATCH_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_WATCH_H_
 
-#include <boost/asio/associated_cancellation_slot.hpp>
-#include <boost/asio/async_result.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
 #include <chrono>
@@ -65,7 +63,7 @@ struct WatchOptions {
 namespace internal {
 class WatchOwner;
 const CompletionContext& ContextOf(const WatchOwner& watch);
-void NextEvent(const WatchOwner& watch, std::chrono::milliseconds wait,
+void NextEvent(const std::shared_ptr<WatchOwner>& watch, std::chrono::milliseconds wait,
                boost::asio::cancellation_slot slot, Completion<absl::StatusOr<LockEvent>> done);
 }  // namespace internal
 
@@ -83,25 +81,18 @@ class Watch {
   // leads, Cancelled if the call is cancelled or the watch is destroyed, FailedPrecondition if
   // another Next is in progress, and InvalidArgument if both `name` and `prefix` are set. No event
   // is lost by an error: the next call resumes the stream.
-  template <typename CompletionToken>
-  auto Next(std::chrono::milliseconds wait, CompletionToken&& token) const {
-    return boost::asio::async_initiate<CompletionToken, void(absl::StatusOr<LockEvent>)>(
-        [](auto handler, const std::shared_ptr<internal::WatchOwner>& watch,
-           std::chrono::milliseconds wait_max) {
-          const boost::asio::cancellation_slot slot =
-              boost::asio::get_associated_cancellation_slot(handler);
-          internal::NextEvent(*watch, wait_max, slot,
-                              internal::MakeCompletion<absl::StatusOr<LockEvent>>(
-                                  std::move(handler), internal::ContextOf(*watch)));
-        },
-        token, owner(), wait);
+  template <typename CompletionToken = internal::DefaultToken>
+  auto Next(std::chrono::milliseconds wait, CompletionToken&& token = {}) const {
+    return internal::Initiate<absl::StatusOr<LockEvent>>(
+        internal::ContextOf(*owner()), &internal::NextEvent, std::forward<CompletionToken>(token),
+        owner_, wait);
   }
-  template <typename Rep, typename Period, typename CompletionToken>
-  auto Next(std::chrono::duration<Rep, Period> wait, CompletionToken&& token) const {
+  template <typename Rep, typename Period, typename CompletionToken = internal::DefaultToken>
+  auto Next(std::chrono::duration<Rep, Period> wait, CompletionToken&& token = {}) const {
     return Next(lockd::TimeToWait(wait), std::forward<CompletionToken>(token));
   }
-  template <typename CompletionToken>
-  auto Next(CompletionToken&& token) const {
+  template <internal::NotDuration CompletionToken = internal::DefaultToken>
+  auto Next(CompletionToken&& token = {}) const {
     return Next(kWaitWithoutLimit, std::forward<CompletionToken>(token));
   }
 

@@ -1,5 +1,6 @@
-// The first function in this file would run work without the intended lock. The test
-// client/dropped_lock_warnings compiles the file and expects a warning for it.
+// The first two functions in this file would run work without the intended lock. The test
+// client/dropped_lock_warnings compiles the file and expects a warning for each call.
+#include <future>
 #include <utility>
 
 #include <lockd/blocking_client.h>
@@ -10,8 +11,18 @@ void WorkWithoutTheLock(const lockd::BlockingSession& session, void (&work)()) {
   // NOLINTEND(clang-diagnostic-deprecated-declarations)
 }
 
+void DropResults(lockd::BlockingClient& client, const lockd::DistributedLock& lock,
+                 std::future<lockd::AcquireResult>& pending) {
+  // NOLINTBEGIN(clang-diagnostic-unused-result): the warnings are the point.
+  client.async().Acquire("a");  // never starts
+  pending.get();
+  client.Convert(lock, lockd::LockMode::kExclusive);
+  // NOLINTEND(clang-diagnostic-unused-result)
+}
+
 // Released programs use the following forms, so they must compile without a warning.
 #pragma GCC diagnostic error "-Wdeprecated-declarations"
+#pragma GCC diagnostic error "-Wunused-result"
 
 lockd::AcquireResult LockARange(const lockd::BlockingSession& session, const char* first,
                                 const char* last, void (*done)(lockd::AcquireResult)) {

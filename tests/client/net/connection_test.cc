@@ -107,7 +107,7 @@ TEST(Status, IsFreedByTheThreadThatHasItLast) {
 
 TEST(DialQueue, BeginsInOrderWhatIsStillWantedAndLetsOthersInBetween) {
   boost::asio::io_context context;
-  const client::Loop loop(context);
+  const client::Loop loop(context.get_executor());
   std::string order;
   std::vector<client::DialQueue::Start> starts;
   for (char name = 'a'; name <= 'k'; ++name) {
@@ -193,7 +193,7 @@ TEST_F(ConnectionTest, IsNotLeftOpenForProgramsThatThisOneStarts) {
 // not wait for the look-up.
 TEST_F(ConnectionTest, ANameThatHangsHoldsUpNobody) {
   std::promise<void> never;
-  Loop loop(context_);
+  Loop loop(context_.get_executor());
   loop.names = std::make_shared<net::Names>(
       [hangs = never.get_future().share()](const std::string&, net::Names::Addresses*) {
         hangs.wait();

@@ -16,9 +16,12 @@
 #include <vector>
 
 #include <lockd/blocking_client.h>
+#include <lockd/cached_lock.h>
+#include <lockd/lockable.h>
 #include "protocol/base/text.h"
 #include "protocol/net/socket_poller.h"
 #include "tests/client/loopback_node.h"
+#include "tests/client/testing/captured_stderr.h"
 
 namespace lockd {
 namespace {
@@ -89,6 +92,17 @@ TEST(Fork, AChildHasLostEverythingAndTheParentNothing) {
   EXPECT_TRUE(result.lock.held());
   EXPECT_EQ(session->Release(std::move(result.lock)), ReleaseStatus::kReleased);
   EXPECT_EQ(session->Acquire("b").status, AcquireStatus::kGranted);
+}
+
+TEST(Fork, ATryOfAnInheritedMutexSaysOnceWhyItFails) {
+  const LoopbackNode node;
+  BlockingClient client(At(node));
+  Lockable mutex(client, "a");
+  CachedLock cached(client, "b");
+  const CapturedStderr errors;
+  EXPECT_EQ(FirstFailureInChild([&] { return mutex.try_lock() || cached.try_lock() ? 1 : 0; }), 0);
+  EXPECT_EQ(FirstFailureInChild([&] { return cached.try_lock() ? 1 : 0; }), 0);
+  EXPECT_EQ(errors.Count("belongs to the parent"), 2U);
 }
 
 TEST(Fork, AChildDoesNotDisturbTheSocketPollerOfItsParent) {

@@ -22,7 +22,7 @@ class Guide(unittest.TestCase):
                          [f" file={name}.cc" for name in ("main", "leader", "coroutine", "outage_test")])
 
     def test_the_programs_that_end(self):
-        for name, output in (("main", "token [1-9]"), ("coroutine", "token [1-9]"), ("outage_test", "PASSED.* 1 test")):
+        for name, output in (("main", "token [1-9]"), ("coroutine", "token [1-9]"), ("outage_test", "PASSED.* 2 tests")):
             with self.subTest(name):
                 program = self.start(name)
                 self.assertRegex(program.communicate(timeout=60)[0], output)

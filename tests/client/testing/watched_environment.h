@@ -70,7 +70,7 @@ class WatchedEnvironment final : public client::Environment {
     std::unique_ptr<client::Wire> inner;
   };
 
-  std::shared_ptr<void> Enter(const client::Strand& loop) override { return inner_.Enter(loop); }
+  std::shared_ptr<void> Enter(const client::Loop& loop) override { return inner_.Enter(loop); }
   void EnterBackground(const std::shared_ptr<internal::BackgroundLoop>& loop) override {
     inner_.EnterBackground(loop);
   }
@@ -85,8 +85,10 @@ class WatchedEnvironment final : public client::Environment {
     dialled_.push_back({wire->tap, loop});
     return wire;
   }
-  void OnWait(const std::function<bool()>& is_over, LocalTime end) override {
-    inner_.OnWait(is_over, end);
+  void CheckTimersAt(LocalTime at) override { inner_.CheckTimersAt(at); }
+  void OnWait(const std::function<bool()>& is_over) override { inner_.OnWait(is_over); }
+  void Sleep(const std::function<bool()>& is_over, LocalTime end) override {
+    inner_.Sleep(is_over, end);
   }
   uint64_t DrawSeed() override { return inner_.DrawSeed(); }
 

@@ -129,7 +129,7 @@ LockRun::LockRun(const Arguments& arguments, const LockArguments& lock, const Ta
                  std::optional<Job> job)
     : arguments_(arguments),
       lock_(lock),
-      shared_(internal::MakeClientShared(context_, arguments.client, nullptr)),
+      shared_(internal::MakeClientShared(context_.get_executor(), arguments.client, nullptr)),
       client_(shared_),
       signals_(context_, signals, [this](int signal) { OnSignal(signal); }),
       job_(context_, job),

@@ -17,10 +17,15 @@
 //   - The test's own thread blocks in lockd, for a reply or between two steps of a leader. Time
 //     then jumps to the end of the wait: an acquire that times out after 5 s returns at once, and
 //     the clock has advanced by 5 s. Other threads block until the test advances the time.
-// The program's own timers still use real time. Advance also waits for the callbacks of a
-// BlockingClient, unless they are blocked in lockd or take more than 3 s of real time.
+// A lockd::Timer (timer.h) follows it too, if its execution context has a client or is driven. Other
+// timers and sleeps use real time.
 //
-// The io_context of a lockd::Client must be run by a thread of the program, or by the cluster (see
+// Time advances only while all other threads of the process are blocked, in lockd or elsewhere. So
+// Advance also lets a worker thread do all that is due, unless it sleeps in real time or waits for
+// another process. If threads compute for a second of CPU time without blocking, the time advances
+// without them. A callback that blocks outside lockd gets 3 s of real time.
+//
+// The executor of a lockd::Client must be run by a thread of the program, or by the cluster (see
 // Drive).
 //
 // Only one FakeCluster can exist at a time, and all clients of the process use it. Create it before
