@@ -107,7 +107,7 @@ stage_lint() { :; }
 # AddressSanitizer and UndefinedBehaviorSanitizer. The compiler is clang, which adds -Wthread-safety and a second set of
 # warnings. The fuzzers use the same build.
 # The jobs asan, asan_sim and asan_e2e have the other test programs and the scripts.
-prepare_asan() { with_huge_pages build_preset asan-quick fast_tests client_cluster_test net_test fuzzers; }
+prepare_asan() { with_huge_pages build_preset asan-quick fast_tests client_asio_test client_cluster_test net_test fuzzers; }
 stage_asan() {
   tests asan-quick -LE 'slow|hygiene|fuzz|search' -E '_NOT_BUILT$|^(docs|python|tools|client|programs|e2e|http_api|compat_client.*)/'
 }

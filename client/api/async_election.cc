@@ -99,8 +99,10 @@ asio::awaitable<absl::Status> RunCampaigns(Client& client, const std::string& na
     if (lead.held() && !is_cancelled()) error = co_await RunTerm(task, lead);
     const bool has_resigned = lead.held();
     if ((!has_resigned || is_cancelled()) && IsCancellation(error)) error = nullptr;
-    // If the close fails, the session expires after its TTL.
-    if (campaign.session) std::ignore = co_await campaign.session.Close(asio::use_awaitable);
+    if (campaign.session) {
+      const absl::Status left = co_await campaign.session.Close(asio::use_awaitable);
+      internal::WarnIfUnconfirmed(campaign.session, left);
+    }
     if (has_resigned || is_cancelled()) {
       if (error) std::rethrow_exception(error);
       break;

@@ -1,10 +1,11 @@
 // What the blocking and the asynchronous election share.
 //
-// Threading: pure value.
+// Threading: any.
 #ifndef LOCKD_CLIENT_API_CAMPAIGN_H_
 #define LOCKD_CLIENT_API_CAMPAIGN_H_
 
 #include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
 #include "client/calls/lock_wait.h"
 
 namespace lockd::internal {
@@ -13,6 +14,12 @@ namespace lockd::internal {
 inline WaitTerms CampaignTerms() {
   return {.confirms_revocation_at_release = true,
           .on_setback = [](const absl::Status&) { return false; }};
+}
+
+inline void WarnIfUnconfirmed(const Session& session, const absl::Status& closed) {
+  if (!absl::IsDeadlineExceeded(closed)) return;
+  Internals::OwnerOf(session)->core()->loop().warnings->WarnUnlessQuiet(
+      absl::StrCat("cannot leave the election: ", closed.message()));
 }
 
 inline absl::Status LeadershipLost() {

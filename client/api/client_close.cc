@@ -36,13 +36,15 @@ void CancelCalls(ClientShared& shared) {
 }
 
 void WarnOfKeptHold(const ClientShared& shared) {
-  std::string name;
+  std::string kept;
   for (const auto& session : Living(shared.own_sessions)) {
-    session->holds().ForEach([&name](const HoldState& hold) { name = hold.asked.name; });
+    if (kept.empty() && !session->holds().are_all_dropped()) kept = "a lost hold";
+    session->holds().ForEach(
+        [&kept](const HoldState& hold) { kept = QuoteForLog(hold.asked.name); });
   }
-  if (name.empty()) return;
+  if (kept.empty()) return;
   shared.loop.warnings->WarnUnlessQuiet(
-      absl::StrCat("Close is still waiting for the release of ", QuoteForLog(name),
+      absl::StrCat("Close is still waiting for the release of ", kept,
                    " after 10 s; if the holder waits for Close, that is a deadlock"));
 }
 

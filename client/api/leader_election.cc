@@ -46,28 +46,38 @@ LeaderElection::LeaderElection(BlockingClient& client, std::string name, Electio
 
 absl::Status LeaderElection::Run(std::chrono::milliseconds pause, const Step& step,
                                  const std::stop_token& stop) {
-  while (!stop.stop_requested()) {
+  const auto loop = internal::Internals::LoopOf(client_);  // Another thread may destroy the client.
+  const std::shared_ptr<internal::ClientShared> shared =
+      internal::Internals::SharedOf(client_.async());
+  std::stop_source end;
+  const std::stop_callback when_stopped(stop, [&end] { end.request_stop(); });
+  const std::stop_callback when_closed(shared->closed.get_token(),
+                                       [&] { shared->loop.RequestStop(end); });
+  const std::stop_token over = end.get_token();
+  while (!over.stop_requested()) {
     LockRequest request{.claims = {{name_}}};
     {
       const std::scoped_lock guard(value_mutex_);
       request.value = value_;
     }
     internal::WaitResult campaign = internal::WaitForLock(
-        internal::NewSource(client_, options_.session), request, internal::CampaignTerms(), stop);
+        internal::NewSource(client_, options_.session), request, internal::CampaignTerms(), over);
     absl::Status ended = campaign.ToStatus();
     if (campaign.session) {
       const BlockingSession session = internal::Internals::Blocking(campaign.session);
-      // This also runs if a step throws. If the close fails, the session expires after its TTL.
-      const absl::Cleanup resign = [&session] { session.Close().IgnoreError(); };
+      // This also runs if a step throws.
+      const absl::Cleanup resign = [&session] {
+        internal::WarnIfUnconfirmed(session.async(), session.Close());
+      };
       if (ended.ok()) {
         ended = Lead(std::make_shared<const Term>(Term{session, std::move(campaign.acquired.lock)}),
-                     request.value, pause, step, stop);
+                     request.value, pause, step, over);
       }
     }
-    if (ended.ok() || stop.stop_requested()) break;
+    if (ended.ok() || over.stop_requested() || shared->closed.stop_requested()) break;
     if (campaign.is_final) return internal::FinalError(campaign);
     if (options_.on_retry) options_.on_retry(ended);
-    client::PauseFor(options_.retry_pause, stop);
+    client::PauseFor(options_.retry_pause, over);
   }
   return absl::OkStatus();
 }

@@ -82,7 +82,7 @@ void SessionLinks::OnTurn(LinkId link) {
     if (!address.empty()) {
       // Only a new session has the credentials of a kept connection. It takes that of the probe, but
       // no older one, which may be dead without a sign.
-      const bool is_new = !was_connected_ && session_.session_id().is_zero();
+      const bool is_new = !was_answered_ && session_.session_id().is_zero();
       const std::shared_ptr<KeptConnections> kept = is_new ? loop_.kept.lock() : nullptr;
       std::shared_ptr<Connection>& connection = entries_.at(link).connection;
       if (kept != nullptr) connection = kept->Take(address, /*wants_relay=*/true, kKeptIdleMax);
@@ -134,7 +134,6 @@ LocalTime SessionLinks::TendStandbys() {
 // ---- Events
 
 void SessionLinks::OnConnected(Connection& connection) {
-  was_connected_ = true;
   const LocalTime now = BootClock::Read();
   const std::string hello = session_.OnConnected(now - connection.replayed_ns(), connection.link(),
                                                  credentials_.IdentityOf(connection));
@@ -143,6 +142,7 @@ void SessionLinks::OnConnected(Connection& connection) {
 }
 
 void SessionLinks::OnBytes(Connection& connection, absl::string_view bytes) {
+  was_answered_ = true;
   const LinkId link = connection.link();
   Entry& entry = entries_.at(link);
   const LocalTime now = BootClock::Read();

@@ -53,7 +53,7 @@ class SessionLinks final : public Connection::Listener {
     return standbys_ != nullptr && standbys_->AwaitsNotice();
   }
   // Until this is true, the cluster knows nothing of the session.
-  [[nodiscard]] bool was_connected() const { return was_connected_; }
+  [[nodiscard]] bool was_answered() const { return was_answered_; }
 
  private:
   struct Entry {
@@ -83,7 +83,7 @@ class SessionLinks final : public Connection::Listener {
   std::unique_ptr<Standbys> standbys_;  // null if they are not wanted, or the session is over
   uint64_t finds_ = 0;                  // Loop::Leader::finds when the last dial was queued
   bool is_searching_ = false;           // the session has dialled, and is not attached yet
-  bool was_connected_ = false;
+  bool was_answered_ = false;
   LinkId send_link_;
   std::string to_send_;
 };

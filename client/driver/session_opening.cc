@@ -25,8 +25,8 @@ void SessionCore::Resume(const client::pb::SessionTicket& ticket,
 // An open that may have been sent goes on: only its answer names the session that is to be closed.
 // That session has no owner, so CloseIfUnused closes it.
 void SessionCore::CancelOpen() {
-  if (!open_done_ && (!resume_done_ || links_.was_connected())) return;
-  if (!links_.was_connected()) fsm_.Close(BootClock::Read());
+  if (!open_done_ && (!resume_done_ || links_.was_answered())) return;
+  if (!links_.was_answered()) fsm_.Close(BootClock::Read());
   ScheduleFlush();
   const absl::Status cancelled = absl::CancelledError("the call was cancelled");
   if (open_done_) {

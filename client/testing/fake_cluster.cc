@@ -116,6 +116,7 @@ class FakeCluster::Impl {
   }
   ~Impl() {
     other_client_state.reset();
+    environment->DropConnections();
     Environment::Set(nullptr);
     Environment::SetTime(LocalTime(0));
   }

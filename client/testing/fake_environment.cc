@@ -110,6 +110,11 @@ class FakeEnvironment::FakeWire final : public Wire {
 
 FakeEnvironment::FakeEnvironment(size_t nodes) : nodes_(nodes, LocalClock::Now(), WallNow()) {}
 
+void FakeEnvironment::DropConnections() {
+  const MutexLock lock(&mutex_);
+  clients_.clear();
+}
+
 // ---- For clients
 
 FakeEnvironment::Place& FakeEnvironment::PlaceOf(asio::execution_context& context,
@@ -188,6 +193,7 @@ std::unique_ptr<Wire> FakeEnvironment::Dial(const std::string& address, const St
 }
 
 void FakeEnvironment::OnSent(ConnectionId connection, std::string bytes) {
+  other_threads_.OnRequest();
   const MutexLock lock(&mutex_);
   const auto client = clients_.find(connection);
   if (client == clients_.end()) return;

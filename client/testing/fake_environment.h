@@ -38,6 +38,8 @@ class FakeEnvironment final : public client::Environment,
                               public std::enable_shared_from_this<FakeEnvironment> {
  public:
   explicit FakeEnvironment(size_t nodes);
+  // Call this before simulated time ends. An execution context may keep a connection for longer.
+  void DropConnections();
 
   // -- for clients --
   std::shared_ptr<void> Enter(const client::Loop& loop) override;

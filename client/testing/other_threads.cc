@@ -35,6 +35,7 @@ size_t OtherThreads::Count() {
 
 bool OtherThreads::AwaitBlocked(const std::function<bool()>& is_over) {
   constexpr std::chrono::microseconds kPauseMax{2'000};
+  blocks_at_progress_.clear();
   for (std::chrono::microseconds pause{10}; !is_over || !is_over();
        pause = std::min(2 * pause, kPauseMax)) {
     // One snapshot is not enough: a thread may wake one that was read earlier, and then block.
@@ -66,10 +67,14 @@ std::optional<std::vector<uint64_t>> OtherThreads::Snapshot() {
       return std::nullopt;
     }
   }
+  if (has_progress_.exchange(false)) blocks_at_progress_.clear();
   for (const int id : ids) {
-    const std::optional<uint64_t> switches = sys::SwitchesOfBlockedThread(id);
-    if (!switches) return std::nullopt;
-    snapshot.insert(snapshot.end(), {static_cast<uint64_t>(id), *switches});
+    if (pollers_.contains(id)) continue;
+    const sys::ThreadState state = sys::StateOfThread(id);
+    const uint64_t before = blocks_at_progress_.try_emplace(id, state.blocks).first->second;
+    if (state.blocks > before + kIdleWakesMax) pollers_.insert(id);
+    if (!state.is_blocked) return std::nullopt;
+    snapshot.insert(snapshot.end(), {static_cast<uint64_t>(id), state.blocks});
   }
   return snapshot;
 }

@@ -2,16 +2,18 @@
 // does not outrun them. It asks the system for their states, which also covers a thread that has
 // not made its first call yet, or is waiting for a processor.
 //
-// Threading: Sleep is for the other threads, and the rest for the test's own.
+// Threading: Sleep and OnRequest are for any thread, and the rest for the test's own.
 #ifndef LOCKD_CLIENT_TESTING_OTHER_THREADS_H_
 #define LOCKD_CLIENT_TESTING_OTHER_THREADS_H_
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "protocol/base/mutex.h"
@@ -22,6 +24,8 @@ class OtherThreads {
  public:
   // Blocks until `is_over` returns true. The test's thread calls it too.
   void Sleep(const std::function<bool()>& is_over) ABSL_LOCKS_EXCLUDED(mutex_);
+  // Notes that a client has sent something to a node.
+  void OnRequest() { has_progress_ = true; }
 
   // Returns zero if the system does not list them.
   [[nodiscard]] static size_t Count();
@@ -33,8 +37,11 @@ class OtherThreads {
 
  private:
   static constexpr std::chrono::seconds kBusyTimeMax{1};
+  // A thread that wakes this often in one wait, while no client sends anything, follows real time. It
+  // would spoil nearly every pair of snapshots, so it is left out from then on.
+  static constexpr uint64_t kIdleWakesMax = 100;
 
-  // Returns the id and the count of context switches of each thread, or nullopt if one can run.
+  // Returns the id and the count of blocks of each thread, or nullopt if one can run.
   std::optional<std::vector<uint64_t>> Snapshot() ABSL_LOCKS_EXCLUDED(mutex_);
 
   Mutex mutex_;
@@ -42,6 +49,9 @@ class OtherThreads {
   CondVar fallen_asleep_;
   std::map<int, const std::function<bool()>*> sleepers_ ABSL_GUARDED_BY(mutex_);  // by thread id
   uint64_t sleeps_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::atomic<bool> has_progress_ = false;
+  std::map<int, uint64_t> blocks_at_progress_;
+  std::set<int> pollers_;
   std::optional<std::chrono::nanoseconds> busy_since_;  // in CPU time of the other threads
 };
 

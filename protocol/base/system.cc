@@ -392,19 +392,17 @@ int OwnThreadId() {
   return absl::SimpleAtoi(path.substr(path.rfind('/') + 1), &id) ? id : gettid();
 }
 
-std::optional<uint64_t> SwitchesOfBlockedThread(int id) {
-  std::ifstream status("/proc/self/task/" + std::to_string(id) + "/status");
-  std::optional<uint64_t> switches;
+ThreadState StateOfThread(int id) {
+  std::ifstream status(absl::StrCat("/proc/self/task/", id, "/status"));
+  ThreadState state;
   for (std::string line; std::getline(status, line);) {
-    if (line.starts_with("State:\tR") || line.starts_with("State:\tD")) return std::nullopt;
-    if (line.starts_with("State:")) switches = 0;
-    const bool is_count =
-        line.starts_with("voluntary_ctxt") || line.starts_with("nonvoluntary_ctxt");
-    uint64_t count = 0;
-    if (switches && is_count && absl::SimpleAtoi(line.substr(line.find(':') + 1), &count))
-      *switches += count;
+    if (line.starts_with("State:")) {
+      state.is_blocked = !line.starts_with("State:\tR") && !line.starts_with("State:\tD");
+    } else if (line.starts_with("voluntary_ctxt_switches:")) {
+      if (absl::SimpleAtoi(line.substr(line.find(':') + 1), &state.blocks)) break;
+    }
   }
-  return switches;
+  return state;
 }
 
 }  // namespace lockd::sys

@@ -5,7 +5,6 @@
 #define LOCKD_PROTOCOL_BASE_SYSTEM_THREADS_H_
 
 #include <cstdint>
-#include <optional>
 #include <vector>
 
 namespace lockd::sys {
@@ -13,9 +12,12 @@ namespace lockd::sys {
 // Returns no ids if the system does not list the threads.
 [[nodiscard]] std::vector<int> ThreadIds();
 [[nodiscard]] int OwnThreadId();
-// Returns the thread's count of context switches, or nullopt if it can run, waits for a disk, or has
-// just ended.
-[[nodiscard]] std::optional<uint64_t> SwitchesOfBlockedThread(int id);
+
+struct ThreadState {
+  bool is_blocked = false;  // false if it can run, waits for a disk, or has just ended
+  uint64_t blocks = 0;      // how often it has blocked
+};
+[[nodiscard]] ThreadState StateOfThread(int id);
 
 }  // namespace lockd::sys
 

@@ -136,19 +136,21 @@ class Client {
   Client(Client&&) noexcept;
   Client& operator=(Client&&) noexcept;
 
-  // For BlockingClient::async(), the executor runs its work on the callback thread.
+  // For BlockingClient::async(), the executor runs its work on the callback thread. End that work before
+  // you destroy the BlockingClient: a timer or socket that still waits is never completed or freed.
   [[nodiscard]] executor_type get_executor() const noexcept {
     internal::build::CheckSharedContext();
     return context_.executor();
   }
 
   // void(absl::Status). Shuts the client down, so that io_context::run can return. It cancels the
-  // pending calls, including watches, WaitForLoss and RunElection, but not releases or SetValue.
+  // pending calls, including watches, WaitForLoss and elections, but not releases or SetValue.
   // Later calls on the client are cancelled too.
   //
-  // Holds stay valid. The call completes when the program has released or lost those of Acquire and
-  // RunElection, and their sessions have ended. Do not await it while you keep such a hold. A session
-  // from OpenSession or ResumeSession stays open until you close or drop it.
+  // Holds stay valid. The client's own sessions end when the program has released all their holds,
+  // including lost ones and that of a CachedLock, and the call completes then. Do not await it while
+  // you keep such a hold. A session from OpenSession or ResumeSession stays open until you close or
+  // drop it.
   //
   // The result is DeadlineExceeded if the cluster has not confirmed the end. After Cancelled, the
   // close continues in the background.
@@ -187,7 +189,7 @@ class Client {
   }
   // Takes the default options.
   template <internal::AnyNames Names = internal::AcquireList,
-            internal::TokenAfterNames CompletionToken>
+            internal::TokenInPlaceOf<AcquireOptions> CompletionToken>
   auto Acquire(const Names& names, CompletionToken&& token) {
     return Acquire(names, AcquireOptions(), std::forward<CompletionToken>(token));
   }
@@ -208,10 +210,10 @@ class Client {
     return Initiate<absl::StatusOr<Session>>(
         &internal::StartOpen, std::forward<CompletionToken>(token), std::move(options));
   }
-  // Not a default argument, which g++ 12 would destroy twice in a co_await (session.h).
-  template <typename CompletionToken = internal::DefaultToken>
-  auto OpenSession() {
-    return OpenSession({}, CompletionToken());
+  // These options are no default argument, which g++ 12 would destroy twice in a co_await (session.h).
+  template <internal::TokenInPlaceOf<SessionOptions> CompletionToken = internal::DefaultToken>
+  auto OpenSession(CompletionToken&& token = {}) {
+    return OpenSession(SessionOptions(), std::forward<CompletionToken>(token));
   }
 
   // void(absl::StatusOr<ResumedSession>). Takes over a session and its locks, with a ticket from
@@ -219,7 +221,7 @@ class Client {
   // the session has ended, InvalidArgument if the ticket is malformed or the cluster is below
   // feature level 2, and Unavailable if no leader replies within the TTL.
   //
-  // After Cancelled, the ticket is unused. Once the call has connected to a node, it ignores
+  // After Cancelled, the ticket is unused. Once a node has answered, the call ignores
   // cancellation, because giving up could lose the locks.
   template <typename CompletionToken = internal::DefaultToken>
   auto ResumeSession(std::string ticket, CompletionToken&& token = {}) {
@@ -233,6 +235,10 @@ class Client {
     return InitiateCall<internal::GetLockCall, absl::StatusOr<LockRecord>>(
         std::forward<CompletionToken>(token), std::move(name), options);
   }
+  template <internal::TokenInPlaceOf<ReadOptions> CompletionToken>
+  auto GetLock(std::string name, CompletionToken&& token) {
+    return GetLock(std::move(name), ReadOptions(), std::forward<CompletionToken>(token));
+  }
 
   // void(absl::StatusOr<std::optional<HoldRecord>>). Returns the hold of the leader of this election
   // (async_election.h), or nullopt if there is no leader.
@@ -240,6 +246,10 @@ class Client {
   auto Leader(std::string name, ReadOptions options = {}, CompletionToken&& token = {}) {
     return Initiate<absl::StatusOr<std::optional<HoldRecord>>>(
         &internal::StartLeader, std::forward<CompletionToken>(token), std::move(name), options);
+  }
+  template <internal::TokenInPlaceOf<ReadOptions> CompletionToken>
+  auto Leader(std::string name, CompletionToken&& token) {
+    return Leader(std::move(name), ReadOptions(), std::forward<CompletionToken>(token));
   }
 
   // void(absl::StatusOr<std::vector<LockRecord>>). Lists the held locks with this prefix, in order
@@ -276,6 +286,10 @@ class Client {
     return InitiateCall<internal::UnlockCall, absl::StatusOr<UnlockRecord>>(
         std::forward<CompletionToken>(token), std::move(name), std::move(options));
   }
+  template <internal::TokenInPlaceOf<UnlockOptions> CompletionToken = internal::DefaultToken>
+  auto Unlock(std::string name, CompletionToken&& token = {}) {
+    return Unlock(std::move(name), UnlockOptions(), std::forward<CompletionToken>(token));
+  }
 
   // void(absl::StatusOr<EndSessionRecord>). Ends the session of another client with all its locks,
   // in the same way as Unlock.
@@ -283,6 +297,10 @@ class Client {
   auto EndSession(SessionId session, EndSessionOptions options, CompletionToken&& token = {}) {
     return InitiateCall<internal::EndSessionCall, absl::StatusOr<EndSessionRecord>>(
         std::forward<CompletionToken>(token), session, std::move(options));
+  }
+  template <internal::TokenInPlaceOf<EndSessionOptions> CompletionToken = internal::DefaultToken>
+  auto EndSession(SessionId session, CompletionToken&& token = {}) {
+    return EndSession(session, EndSessionOptions(), std::forward<CompletionToken>(token));
   }
 
   // void(absl::StatusOr<TransferRecord>). Transfers the leadership to node `to`, or to the most up-

@@ -45,6 +45,9 @@ concept NotDuration = !requires(const T& value) {
   std::chrono::duration_cast<std::chrono::seconds>(value);
 };
 
+template <typename T, typename Options>
+concept TokenInPlaceOf = NotDuration<T> && !std::is_convertible_v<T, Options>;
+
 // Determines where a handler runs if it has no executor of its own.
 struct CompletionContext {
   // Returns the client's executor, or Asio's system executor if this object is empty.

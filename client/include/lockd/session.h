@@ -70,9 +70,6 @@ void CloseSession(const std::shared_ptr<SessionOwner>& session, boost::asio::can
                   Completion<absl::Status> done);
 void WriteTicket(const std::shared_ptr<SessionOwner>& session, boost::asio::cancellation_slot slot,
                  Completion<absl::StatusOr<std::string>> done);
-
-template <typename T>
-concept TokenAfterNames = NotDuration<T> && !std::is_convertible_v<T, AcquireOptions>;
 }  // namespace internal
 
 // The times that a watchdog needs to act before the deadline.
@@ -120,7 +117,7 @@ class Session {
   }
   // Takes the default options.
   template <internal::AnyNames Names = internal::AcquireList,
-            internal::TokenAfterNames CompletionToken>
+            internal::TokenInPlaceOf<AcquireOptions> CompletionToken>
   auto Acquire(const Names& names, CompletionToken&& token) const {
     return Acquire(names, AcquireOptions(), std::forward<CompletionToken>(token));
   }

@@ -120,6 +120,8 @@ asio::awaitable<void> CallWithoutTokens(Client& client) {
   EXPECT_TRUE(event.ok());
   event = co_await watch.Next(1s);
   EXPECT_TRUE(absl::IsDeadlineExceeded(event.status()));
+  const auto unlocked = co_await client.Unlock("free");
+  EXPECT_TRUE(unlocked.ok());
   EXPECT_EQ(result.lock.Release(), ReleaseStatus::kReleased);
   const absl::Status empty = co_await result.lock.WaitForLoss();
   EXPECT_TRUE(absl::IsFailedPrecondition(empty));
@@ -130,6 +132,7 @@ TEST_P(AsioClient, CallsNeedNoToken) {
 }
 
 TEST_P(AsioClient, ACallWithoutATokenIsDeferred) {
+  const auto open = client().OpenSession({});
   auto call = client().Acquire("a");
   EXPECT_TRUE(IsUnused("a"));
   EXPECT_TRUE(Finish(std::move(call)(asio::use_future)).granted());
@@ -179,7 +182,7 @@ TEST_P(AsioClient, CloseCancelsPendingAndLaterCalls) {
   EXPECT_EQ(Get(in_session).status, AcquireStatus::kCancelled);
   EXPECT_TRUE(absl::IsCancelled(Get(next).status()));
   EXPECT_EQ(Hold("b").status, AcquireStatus::kCancelled);
-  EXPECT_TRUE(absl::IsCancelled(Finish(client().Leader("a", {}, asio::use_future)).status()));
+  EXPECT_TRUE(absl::IsCancelled(Finish(client().Leader("a", asio::use_future)).status()));
   EXPECT_TRUE(Finish(client().Close(asio::use_future)).ok());
   EXPECT_EQ(observer_.ListSessions()->size(), 1U);
   ExpectNoWorkLeft();
@@ -206,7 +209,7 @@ TEST_P(AsioClient, CloseEndsInAnOutage) {
   AcquireResult result = Hold("a");
   cluster_.SetUnreachable(true);
   auto wait = client().Acquire("b", asio::use_future);
-  auto open = client().OpenSession({}, asio::use_future);
+  auto open = client().OpenSession(asio::use_future);
   result.lock.Reset();
   auto close = client().Close(asio::use_future);
   EXPECT_EQ(Get(wait).status, AcquireStatus::kCancelled);
@@ -214,6 +217,12 @@ TEST_P(AsioClient, CloseEndsInAnOutage) {
   EXPECT_TRUE(absl::IsDeadlineExceeded(Get(close, 1s)));
   ExpectNoWorkLeft();
   EXPECT_EQ(errors.Count("a release is not confirmed"), 1U);
+}
+
+TEST_P(AsioClient, CloseDoesNotWaitForANodeThatHasNeverAnswered) {
+  cluster_.DelayAnswers(1min);
+  EXPECT_FALSE(IsReady(client().Acquire("a", asio::use_future)));
+  EXPECT_TRUE(IsReady(client().Close(asio::use_future)));
 }
 
 TEST_P(AsioClient, CloseEndsALeaderAndACandidate) {
@@ -240,7 +249,7 @@ asio::awaitable<void> CancelAfterTimeouts(Client& client) {
   const absl::Status loss =
       co_await held.lock.WaitForLoss(asio::cancel_after(10ms, asio::use_awaitable));
   EXPECT_TRUE(absl::IsCancelled(loss));
-  const auto session = co_await client.OpenSession({}, asio::cancel_after(1h));
+  const auto session = co_await client.OpenSession(asio::cancel_after(1h));
   const AcquireResult in_session = co_await session->Acquire("a", 1h, asio::cancel_after(10ms));
   EXPECT_EQ(in_session.status, AcquireStatus::kCancelled);
   const Watch watch = client.Watch({.prefix = "none/"});
@@ -299,6 +308,27 @@ TEST_F(ClientForms, TheEndOfAPoolDestroysPendingHandlers) {
     Await([&] { return CountWaiters("a") == 1; });
   }
   EXPECT_EQ(captured.use_count(), 1);
+}
+
+TEST_F(ClientForms, CloseEndsABlockingElection) {
+  std::future<absl::Status> close;
+  int steps = 0;
+  const auto step = [&](auto&&...) {
+    close = client_->async().Close(asio::use_future);
+    return ++steps == 1;
+  };
+  EXPECT_TRUE(LeaderElection(*client_, "a").Run(1s, step).ok());
+  EXPECT_EQ(steps, 1);
+  EXPECT_TRUE(Get(close).ok());
+}
+
+TEST(DrivenContext, MayOutliveTheFakeCluster) {
+  asio::io_context context;
+  lockd::testing::FakeCluster cluster;
+  cluster.Drive(context);
+  auto result = Client(context, cluster.client_options()).Acquire("a", asio::use_future);
+  cluster.Advance(500ms);
+  EXPECT_TRUE(result.get().granted());
 }
 
 TEST_F(ClientForms, ABlockingClientTakesWhatASessionTakes) {

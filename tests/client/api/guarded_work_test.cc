@@ -4,6 +4,7 @@
 #include <chrono>
 #include <stop_token>
 
+#include <lockd/leader_election.h>
 #include <lockd/run_once.h>
 #include <lockd/run_while_held.h>
 #include "tests/client/testing/blocking_fixture.h"
@@ -58,6 +59,16 @@ TEST_F(GuardedWork, AScheduledJobWarnsWhileItRetriesItsMarker) {
   };
   EXPECT_EQ(RunOncePerPeriod(*client_, "a", period_, job).status, PeriodStatus::kUnmarked);
   EXPECT_EQ(errors.Count("cannot write the marker"), 1U);
+}
+
+TEST_F(GuardedWork, AnElectionWarnsOfAnUnconfirmedResignation) {
+  const CapturedStderr errors;
+  const auto step = [this](auto&&...) {
+    cluster_.SetUnreachable(true);
+    return false;
+  };
+  EXPECT_TRUE(LeaderElection(*client_, "a").Run(1s, step).ok());
+  EXPECT_EQ(errors.Count("cannot leave the election"), 1U);
 }
 
 TEST_F(GuardedWork, TheEndOfAClientWarnsOnlyOfAnUnconfirmedRelease) {

@@ -3,8 +3,10 @@
 
 #include <atomic>
 #include <chrono>
+#include <future>
 #include <stop_token>
 #include <thread>
+#include <vector>
 
 #include <lockd/leader_election.h>
 #include <lockd/lockable.h>
@@ -64,6 +66,19 @@ TEST_F(WorkerThreads, AThreadThatNeverBlocksDoesNotStopTheTime) {
   cluster_.SetUnreachable(true);
   cluster_.Advance(10s);
   EXPECT_FALSE(result.lock.held());
+}
+
+TEST_F(WorkerThreads, ThreadsThatPollDoNotStopTheTime) {
+  const AcquireResult result = client_->Acquire("a");
+  std::vector<std::jthread> pollers(4);
+  for (std::jthread& poller : pollers) {
+    poller = std::jthread([](const std::stop_token& stop) {
+      std::promise<void> never;
+      for (const auto future = never.get_future(); !stop.stop_requested();) future.wait_for(50us);
+    });
+  }
+  cluster_.Advance(2min);
+  EXPECT_TRUE(result.lock.held());
 }
 
 }  // namespace

@@ -22,8 +22,9 @@
 //
 // Time advances only while all other threads of the process are blocked, in lockd or elsewhere. So
 // Advance also lets a worker thread do all that is due, unless it sleeps in real time or waits for
-// another process. If threads compute for a second of CPU time without blocking, the time advances
-// without them. A callback that blocks outside lockd gets 3 s of real time.
+// another process. The time advances without a thread that computes for a second of CPU time, or
+// that wakes 100 times in a row without a request to lockd. A callback that blocks outside lockd
+// gets 3 s of real time.
 //
 // The executor of a lockd::Client must be run by a thread of the program, or by the cluster (see
 // Drive).
