@@ -81,7 +81,7 @@ class ConnectionTest : public ::testing::Test, public Connection::Listener {
   }
   // Until the first bytes come, or the connection has failed.
   std::shared_ptr<Connection> Dial(std::vector<tcp::endpoint> addresses, LinkId link = LinkId{1}) {
-    auto connection = std::make_shared<Connection>(Loop(context_), this, link);
+    auto connection = std::make_shared<Connection>(Loop(context_.get_executor()), this, link);
     connection->Dial(std::move(addresses));
     context_.run_for(std::chrono::seconds(10));
     return connection;
