@@ -1,6 +1,7 @@
 #include "client/net/background_loop.h"
 
 #include <boost/asio/post.hpp>
+#include <boost/asio/strand.hpp>
 #include <chrono>
 #include <utility>
 
@@ -98,7 +99,9 @@ void BackgroundLoop::Stop(const std::function<void(std::function<void()> done)>&
   constexpr std::chrono::seconds kCloseTimeMax{1};
   CheckMayBlock("destroying a BlockingClient");
   is_stopping_ = true;
-  client::BootTimer timer(context_);
+  // A program without RTTI may supply Asio's type information for the plain executor, which a wait
+  // would then misread. Like all other waits of the client, this one therefore uses a strand.
+  client::BootTimer timer(asio::make_strand(context_));
   asio::post(context_, [&] {
     timer.expires_after(kCloseTimeMax);
     timer.async_wait([this](const boost::system::error_code& error) {

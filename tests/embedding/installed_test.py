@@ -7,7 +7,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from nodes import BIN
+from nodes import BIN, shared_cluster
 
 CXX = os.environ.get("CXX", "g++")
 PROGRAM = Path(__file__).resolve().parent / "program/with_fake_cluster.cc"
@@ -97,12 +97,12 @@ class Link(Installation):
         self.link("""#include <lockd/blocking_client.h>
             #include <future>
             int main() {
-              lockd::BlockingClient client;
-              std::promise<lockd::AcquireStatus> done;
-              client.async().Acquire("", {}, [&](auto result) { done.set_value(result.status); });  // invalid, so it dials nothing
-              return done.get_future().get() != client.Acquire("").status;
+              lockd::BlockingClient client(lockd::ClientOptions::FromEnvironment());
+              std::promise<bool> done;
+              client.async().Acquire("a", {}, [&](auto result) { done.set_value(result.granted()); });
+              return !(done.get_future().get() && client.Acquire("a").granted() && client.GetLock("a").ok());
             }""", "-fno-rtti")
-        self.execute("./a.out")
+        self.execute("env", f"LOCKD_ENDPOINTS={shared_cluster().endpoints[0]}", "./a.out")
 
 
 class FakeCluster(Installation):
