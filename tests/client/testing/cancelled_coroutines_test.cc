@@ -110,7 +110,7 @@ class InterruptedProgram {
     const AcquireOptions update{.mode = LockMode::kUpdate};
     const ConvertOptions convert;
     AcquireResult result = co_await Step(source.Acquire("work/a", update, asio::use_awaitable));
-    co_await Step(result.lock.Convert(LockMode::kExclusive, convert, asio::use_awaitable));
+    (void)co_await Step(result.lock.Convert(LockMode::kExclusive, convert, asio::use_awaitable));
     co_await Step(result.lock.SetValue("value", asio::use_awaitable));
     co_await Step(result.lock.Release(asio::use_awaitable));
 

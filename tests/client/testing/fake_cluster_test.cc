@@ -349,7 +349,7 @@ asio::awaitable<void> HoldUntilLost(Client& client, int* looks, bool* is_over) {
   AcquireResult result = co_await session->Acquire("leader", {}, asio::use_awaitable);
   while (result.lock.held()) {
     ++*looks;
-    co_await session->Acquire("never free", {.wait = 1s}, asio::use_awaitable);
+    (void)co_await session->Acquire("never free", {.wait = 1s}, asio::use_awaitable);
   }
   *is_over = true;
 }
