@@ -14,6 +14,7 @@ if(LOCKD_BUILD_PROGRAMS)
   add_subdirectory(consensus)
   add_subdirectory(server)
   add_subdirectory(tools)
+  lockd_link_archives(lockd lockctl lockbench wal_dump)
   if(EXISTS ${PROJECT_SOURCE_DIR}/tests/bench)  # `lockbench compare` needs no GoogleTest
     add_subdirectory(tests/bench/compare EXCLUDE_FROM_ALL)
   endif()

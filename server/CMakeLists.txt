@@ -1,5 +1,5 @@
 lockd_library(lockd_log SOURCES logging/log.cc logging/log_writer.cc
-  DEPS lockd_base spdlog::spdlog nlohmann_json::nlohmann_json)
+  DEPS lockd_base lockd_spdlog nlohmann_json::nlohmann_json)
 
 add_subdirectory(state)
 add_subdirectory(node)
@@ -8,7 +8,7 @@ add_subdirectory(http)
 add_subdirectory(api)
 
 lockd_library(lockd_policy_file SOURCES config/policy_file.cc DEPS lockd_base)
-target_link_libraries(lockd_policy_file PRIVATE tomlplusplus::tomlplusplus)
+target_link_libraries(lockd_policy_file PRIVATE lockd_toml)
 lockd_library(lockd_help SOURCES config/help_text.cc DEPS absl::str_format absl::strings CLI11::CLI11)
 lockd_library(lockd_config
   SOURCES config/config.cc config/config_file.cc config/doubtful_settings.cc config/flags.cc config/knobs.cc
@@ -25,6 +25,6 @@ lockd_library(lockd_server
     program.cc recovery/rejoin.cc config/reload.cc recovery/restore.cc recovery/salvage.cc server.cc service_manager.cc
     monitors/shortage_policy.cc monitors/tracked_file_system.cc
     start_checks.cc start_retry.cc
-  DEPS lockd_api lockd_certificates lockd_config lockd_http lockd_net lockd_output lockd_snapshot_file absl::time spdlog::spdlog nlohmann_json::nlohmann_json)
+  DEPS lockd_api lockd_certificates lockd_config lockd_http lockd_net lockd_output lockd_snapshot_file absl::time lockd_spdlog nlohmann_json::nlohmann_json)
 lockd_program(lockd SOURCES main.cc DEPS lockd_server)
 lockd_seldom_run(lockd_log lockd_help lockd_policy_file lockd_config lockd_certificates lockd_http lockd_api lockd_server)

@@ -1,6 +1,6 @@
 # LOCKD_STATIC: programs that need no shared library, for tools/release. Included after the packages have been found.
 #
-# Only the link and the two users of spdlog and toml++ differ from the preset `release`, so the compiler cache has the rest.
+# Only the link differs from the preset `release`, so the compiler cache has the rest.
 
 # Abseil's package describes only its shared libraries. The static ones lie beside them.
 get_directory_property(imported IMPORTED_TARGETS)
@@ -21,11 +21,6 @@ foreach(target IN LISTS imported)
     endif()
   endforeach()
 endforeach()
-
-# Debian has no static spdlog, fmt or toml++. All three also work as headers alone.
-add_library(spdlog::spdlog INTERFACE IMPORTED)
-target_compile_definitions(spdlog::spdlog INTERFACE SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY)
-add_library(tomlplusplus::tomlplusplus INTERFACE IMPORTED)
 
 # lockd_link_statically(PROGRAM): also writes PROGRAM.map, from which tools/release learns what the program contains.
 function(lockd_link_statically name)
