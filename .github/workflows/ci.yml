@@ -1,5 +1,7 @@
-# Runs the jobs of .ci/run: the default job on each push and pull request, and the others every night.
+# Runs the jobs of .ci/run: the default job on each push and pull request, those with fresh seeds every night, and the
+# others on Sundays, unless they have passed for this commit.
 name: CI
+run-name: ${{ github.event.schedule == '17 2 * * 0' && 'Weekly' || '' }} # select_jobs looks for this name
 
 on:
   push:
@@ -7,7 +9,8 @@ on:
   workflow_call: # for the push of a tag, from release.yml
   pull_request:
   schedule:
-    - cron: "17 2 * * *"
+    - cron: "17 2 * * 0"
+    - cron: "17 2 * * 1-6"
   workflow_dispatch:
 
 permissions:
@@ -16,62 +19,66 @@ permissions:
 jobs:
   list:
     runs-on: ubuntu-24.04
+    permissions:
+      actions: read
+      contents: read
     outputs:
       jobs: ${{ steps.list.outputs.jobs }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - id: list
         shell: bash
         run: |
-          case $GITHUB_EVENT_NAME in
-            push | pull_request) names=default ;;
-            *) names=$(.ci/run --list | grep -vx default) ;;
-          esac
+          names=$(.github/select_jobs)
           echo "jobs=$(jq -Rcn '[inputs]' <<<"$names")" >>"$GITHUB_OUTPUT"
+        env:
+          GH_TOKEN: ${{ github.token }}
+          IS_WEEKLY: ${{ github.event.schedule == '17 2 * * 0' }}
 
   run:
     name: ${{ matrix.job }}
     needs: list
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 180 # with an empty compiler cache
     strategy:
       fail-fast: false
       matrix:
         job: ${{ fromJSON(needs.list.outputs.jobs) }}
     container:
       image: debian:12
-      # Tests create namespaces, cgroups and mounts, and wait until orphaned processes are gone.
-      options: --privileged --init
+      # Tests create namespaces, cgroups and mounts, wait until orphaned processes are gone, and keep data in /dev/shm.
+      options: --privileged --init --shm-size=4g
     env:
       CCACHE_DIR: /var/cache/lockd-ccache
       CCACHE_MAXSIZE: 1G
+      LANG: C.UTF-8
     steps:
       - name: Install git
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends bzip2 ca-certificates git
+          apt-get install -y --no-install-recommends bzip2 ca-certificates git zstd
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
+          micromamba-version: 2.9.0-0
           init-shell: none
-      # A job starts from its own last cache, or else from that of the default job.
-      - uses: actions/cache/restore@v4
+      # All jobs start from the cache of the default job. GitHub deletes a cache that is unused for seven days, so a weekly
+      # job would lose one of its own. The nightly jobs keep this one in use.
+      - uses: actions/cache/restore@v5
         id: ccache
         with:
           path: /var/cache/lockd-ccache
-          key: ccache-${{ matrix.job }}-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: |
-            ccache-${{ matrix.job }}-
-            ccache-default-
+          key: ccache-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: ccache-
       - run: .ci/run --full "$JOB"
         env:
           JOB: ${{ matrix.job }}
-      - uses: actions/cache/save@v4
-        if: ${{ !cancelled() && steps.ccache.outcome == 'success' }}
+      - uses: actions/cache/save@v5
+        if: ${{ !cancelled() && matrix.job == 'default' && steps.ccache.outcome == 'success' }}
         with:
           path: /var/cache/lockd-ccache
           key: ${{ steps.ccache.outputs.cache-primary-key }}

@@ -14,6 +14,7 @@ jobs:
   test:
     uses: ./.github/workflows/ci.yml
     permissions:
+      actions: read
       contents: read
 
   build:
@@ -24,19 +25,20 @@ jobs:
       pages: read
     container:
       image: debian:12
-      options: --privileged --init
+      options: --privileged --init --shm-size=4g
     env:
       CCACHE_DIR: /var/cache/lockd-ccache
       CCACHE_MAXSIZE: 1G
+      LANG: C.UTF-8
     steps:
       # The static programs contain this system's OpenSSL and C library.
       - name: Upgrade the system, and install git
         run: |
           apt-get update
           DEBIAN_FRONTEND=noninteractive apt-get upgrade -y
-          apt-get install -y --no-install-recommends bzip2 ca-certificates git
+          apt-get install -y --no-install-recommends bzip2 ca-certificates git zstd
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - name: Check the tag
@@ -46,7 +48,7 @@ jobs:
             echo "::error::The tag is $GITHUB_REF_NAME, but the version in CMakeLists.txt needs the tag $expected."
             exit 1
           fi
-      - uses: actions/configure-pages@v5
+      - uses: actions/configure-pages@v6
         id: pages
       - name: Build the site
         run: |
@@ -55,24 +57,23 @@ jobs:
         env:
           SITE_URL: ${{ steps.pages.outputs.base_url }}/
           REPO_URL: ${{ github.server_url }}/${{ github.repository }}
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
+          micromamba-version: 2.9.0-0
           init-shell: none
-      # The cache of the nightly job. One that a tag saves would serve no other tag.
-      - uses: actions/cache/restore@v4
+      # The cache of the default job. One that a tag saves would serve no other tag.
+      - uses: actions/cache/restore@v5
         with:
           path: /var/cache/lockd-ccache
-          key: ccache-release-${{ github.run_id }}
-          restore-keys: |
-            ccache-release-
-            ccache-default-
+          key: ccache-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: ccache-
       - run: .ci/run --full release debian
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: dist
           path: build/dist
           if-no-files-found: error
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/site
           retention-days: 30
@@ -87,10 +88,10 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       REPO_URL: ${{ github.server_url }}/${{ github.repository }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: dist
           path: build/dist
@@ -123,5 +124,5 @@ jobs:
       name: github-pages
       url: ${{ steps.deployment.outputs.page_url }}
     steps:
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@v5
         id: deployment

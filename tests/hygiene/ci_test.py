@@ -104,11 +104,11 @@ class Ci(unittest.TestCase):
         self.assertCountEqual(re.search(r"stages=\(([^)]*)", stages)[1].split(), re.findall(r"(?m)^stage_(\w+)\(\)", stages))
 
     def test_the_workflows_give_every_job_micromamba_and_a_compiler_cache(self):
-        nightly, release = workflow("ci")["run"], workflow("release")["build"]
-        self.assertEqual(release["container"], nightly["container"])
-        self.assertEqual(release["env"], nightly["env"])
-        for job, caches in ((nightly, ["restore", "save"]), (release, ["restore"])):
-            self.assertEqual([step for step in job["steps"] if "matrix" in step.get("if", "")], [])
+        ci, release = workflow("ci")["run"], workflow("release")["build"]
+        self.assertEqual(release["container"], ci["container"])
+        self.assertEqual(release["env"], ci["env"])
+        for job, caches in ((ci, ["restore", "save"]), (release, ["restore"])):
+            self.assertEqual([step for step in job["steps"] if "if" in step and "cache/save" not in step["uses"]], [])
             steps = {step["uses"].split("@")[0]: step for step in job["steps"] if "uses" in step}
             self.assertIn("mamba-org/setup-micromamba", steps)
             for action in caches:
@@ -125,6 +125,8 @@ class Ci(unittest.TestCase):
         jobs = workflow("release")
         self.assertCountEqual(jobs["publish"]["needs"], ["test", "build"])
         self.assertEqual(jobs["test"]["uses"], "./.github/workflows/ci.yml")
+        for job in workflow("ci").values():  # GitHub refuses a called workflow that asks for more than its caller has.
+            self.assertLessEqual(job.get("permissions", {}).items(), jobs["test"]["permissions"].items())
 
     def test_the_jobs_of_a_release_build_every_part(self):
         refusal = subprocess.run([ROOT / "tools/release", "nothing"], text=True, capture_output=True)
@@ -134,6 +136,44 @@ class Ci(unittest.TestCase):
                                          cwd=ROOT, text=True)
         self.assertCountEqual(" ".join(re.findall(r"tools/release ([\w ]+)", bodies)).split(),
                               refusal.stderr.partition("the parts are:")[2].split())
+
+
+class Selection(unittest.TestCase):
+    others = set(subprocess.check_output([ROOT / ".ci/run", "--list"], text=True).split()) - {"default"}
+
+    def select(self, event, weekly="false", commit="new"):
+        """The weekly run has passed for the commit `old`, and a nightly run for `new` too. GitHub fails for any other."""
+        gh = Path(self.enterContext(tempfile.TemporaryDirectory())) / "gh"
+        gh.write_text("""#!/bin/sh
+            case $* in *'success --commit old '*) echo CI; echo Weekly ;; *'--commit new '*) echo CI ;; *) exit 1 ;; esac""")
+        gh.chmod(0o755)
+        env = {"PATH": f"{gh.parent}:{os.environ['PATH']}", "GITHUB_EVENT_NAME": event, "GITHUB_SHA": commit, "IS_WEEKLY": weekly}
+        return set(subprocess.check_output([ROOT / ".github/select_jobs"], env=env, text=True).split())
+
+    def test_a_change_runs_the_default_job_and_a_manual_start_the_others(self):
+        self.assertEqual(self.select("push"), {"default"})
+        self.assertEqual(self.select("pull_request"), {"default"})
+        self.assertEqual(self.select("workflow_dispatch", commit="old"), self.others)
+
+    def test_a_night_runs_the_jobs_that_read_the_date(self):
+        functions = subprocess.check_output(["bash", "-c", "source .ci/jobs.sh; declare -f"], cwd=ROOT, text=True)
+        bodies = dict(re.findall(r"(?ms)^(\w+) \(\) $(.*?)^}", functions))
+        callers = {"date"}
+        for _ in bodies:
+            callers |= {name for name, body in bodies.items() if callers & set(re.findall(r"\w+", body))}
+        for commit in ("old", "new"):
+            self.assertEqual(self.select("schedule", commit=commit), {job for job in self.others if f"job_{job}" in callers})
+
+    def test_a_week_adds_the_others_only_after_a_change(self):
+        self.assertEqual(self.select("schedule", "true", "new"), self.others)
+        self.assertEqual(self.select("schedule", "true", "old"), self.select("schedule"))
+        self.assertRaises(subprocess.CalledProcessError, self.select, "schedule", "true", "unknown")
+
+    def test_the_workflow_recognises_its_weekly_schedule(self):
+        text = (ROOT / ".github/workflows/ci.yml").read_text()
+        [weekly] = re.findall(r'cron: "(.* \d)"', text)
+        self.assertIn(f"run-name: ${{{{ github.event.schedule == '{weekly}' && 'Weekly' ", text)
+        self.assertIn(f"IS_WEEKLY: ${{{{ github.event.schedule == '{weekly}' }}}}", text)
 
 
 unittest.main()
