@@ -45,6 +45,7 @@ type acquire struct {
 	isQueued, isRevoked, isEvicted bool
 	isUnused                       bool // No code of the application has run under it.
 	isOver                         bool // The cluster no longer has it, or the session has ended.
+	isUnconfirmed                  bool // It is over only because the deadline has ended the session.
 
 	cancels  []func(cause error) // of the lock's contexts
 	jeopardy chan struct{}       // open, or nil

@@ -36,6 +36,7 @@ type Client struct {
 	clock      func() time.Duration // leaseClock, except in tests
 	isClockRaw bool                 // NTP does not slew it
 	wake       chan struct{}        // wakes the supervisor
+	warnedKeys sync.Map             // of warnOfKey
 
 	// mu guards the fields below, and the session, links and acquires of this client. It is never
 	// held during I/O or while the application's code runs.

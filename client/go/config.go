@@ -189,3 +189,11 @@ func (c *Config) warn(format string, args ...any) <-chan struct{} {
 	}()
 	return logged
 }
+
+// awaitWarning waits briefly for a warning, which would be lost if the program exited first.
+func awaitWarning(logged <-chan struct{}) {
+	select {
+	case <-logged:
+	case <-time.After(logWaitMax):
+	}
+}

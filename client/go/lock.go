@@ -273,13 +273,10 @@ func (l *Lock) unlock(isUnused bool) error {
 		c.mu.Unlock()
 		<-a.wake // A timer for each call would be slow, so the supervisor enforces the timeout.
 		c.mu.Lock()
-		if !a.isOver {
+		if !a.isOver || a.isUnconfirmed {
 			logged := c.config.warn("the release of %q is not confirmed, and continues: %s", a.request.GetName(), c.describeOutage())
 			c.mu.Unlock()
-			select { // The program may exit as soon as Unlock returns.
-			case <-logged:
-			case <-time.After(logWaitMax):
-			}
+			awaitWarning(logged)
 			c.mu.Lock()
 		}
 	}

@@ -3,6 +3,7 @@ package lockd
 import (
 	"context"
 	"errors"
+	"regexp"
 	"strings"
 	"time"
 
@@ -14,6 +15,11 @@ const (
 	// Schedulers can fire early. A call this close to the next period, and in the last tenth of its
 	// own, belongs to the next one.
 	earlyMax = 500 * time.Millisecond
+)
+
+var (
+	intervalKey = regexp.MustCompile(`^(([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly))$`)
+	markerInKey = regexp.MustCompile(`(?:^|/)(done/|failed/)`)
 )
 
 // A Period selects the run of a scheduled job. Set either Every, or Key and Keep.
@@ -60,6 +66,7 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 	if err := checkOnce(name, marker, options); err != nil {
 		return false, err
 	}
+	c.warnOfKey(period.Key)
 	pause(ctx, -age)
 	var lock *Lock
 	if isTry {
@@ -106,6 +113,22 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 			period.Key, strings.TrimPrefix(err.Error(), "lockd: ")).because(err)
 	}
 	return true, nil
+}
+
+// warnOfKey logs once for each suspect part of a key, because the rest changes with each period.
+func (c *Client) warnOfKey(key string) {
+	var part, problem string
+	if intervalKey.MatchString(key) {
+		part, problem = key, "looks like an interval; the job runs only once for each key, "+
+			"so the key must change with each period, such as the date"
+	} else if found := markerInKey.FindStringSubmatch(key); found != nil {
+		part, problem = found[1], "has the part "+found[1]+", so lockctl jobs will show it under another job"
+	} else {
+		return
+	}
+	if _, hasWarned := c.warnedKeys.LoadOrStore(part, true); !hasWarned {
+		awaitWarning(c.config.warn("period key %q %s", key, problem))
+	}
 }
 
 // probe tries the marker in shared mode. During an outage, it keeps trying while mayWait is true.

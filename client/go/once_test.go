@@ -50,6 +50,21 @@ func expectOnce(t *testing.T, results <-chan onceResult, ran bool, kinds ...erro
 
 func succeed(context.Context) error { return nil }
 
+func TestOnceRunsWithOneWarningIfTheKeyIsProbablyAMistake(t *testing.T) {
+	t.Parallel()
+	for key, text := range map[string]string{"24h": "an interval", "1h1.5ms": "an interval", "@daily": "an interval",
+		"done/1": "another job", "a/failed/1": "another job", "24": "", "24h-1": "", "daily-1": "", "undone/1": ""} {
+		client := newFakeNode(t, usual).client
+		warnings := countWarnings(client, text)
+		for i := 0; i < 2; i++ {
+			expectOnce(t, startOnce(client, Period{Key: key, Keep: time.Hour}, succeed), true)
+		}
+		if count := warnings.Load(); count > 1 || (count == 0) != (text == "") {
+			t.Errorf("%q has caused %d warnings", key, count)
+		}
+	}
+}
+
 func TestOnceWaitersTakeOverUntilThePeriodIsDone(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 1)

@@ -101,6 +101,7 @@ func (s *session) end(cause string) {
 	s.failWaiters(errRetry)
 	s.loseHolds(stageHeld, cause, nil)
 	for _, a := range s.acquires {
+		a.isUnconfirmed = s.isLost
 		s.forget(a)
 	}
 }

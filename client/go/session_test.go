@@ -401,6 +401,39 @@ func TestUnlockThatStopsWaitingIsLoggedBeforeItReturns(t *testing.T) {
 	breakConnection(node.client) // The repeated release gets a reply, for which Close waits.
 }
 
+func TestResignationThatOutlastsTheSessionIsLogged(t *testing.T) {
+	t.Parallel()
+	for _, hasOtherLock := range []bool{false, true} {
+		node := newFakeNode(t, replies[*pb.ReleaseRequest](silence))
+		warnings := countWarnings(node.client, `the release of "a" is not confirmed`)
+		if hasOtherLock {
+			hold(t, node.client, "b")
+		}
+		result := make(chan error)
+		go func() {
+			result <- node.client.Election("a").Run(background, "", func(context.Context, *Lock) error { return nil })
+		}()
+		received[*pb.ReleaseRequest](t, node, 1)
+		node.suspend(node.client.config.TTL)
+		expect(t, receive(t, result))
+		if warnings.Load() != 1 {
+			t.Errorf("got %d warnings; other lock: %v", warnings.Load(), hasOtherLock)
+		}
+		breakConnection(node.client)
+	}
+}
+
+func TestCloseDoesNotWaitForAnOpenIfNoNodeResponds(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, always[*pb.ClientHello](silence))
+	node.client.config.Timeout = time.Hour
+	result, closed := start(background, node.client, "a"), make(chan error)
+	received[*pb.ClientHello](t, node, 1)
+	go func() { closed <- node.client.Close() }()
+	expect(t, receive(t, closed))
+	expect(t, receive(t, result), ErrClosed)
+}
+
 func TestQuotaOfSessionsEndsATryAtOnce(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, replies[*pb.OpenSessionRequest](&pb.Error{Code: pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED,

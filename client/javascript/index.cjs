@@ -611,6 +611,7 @@ var KEEP_MS_MAX = 31 * 24 * 3600 * 1e3;
 var EARLY_MS_MAX = 500;
 var PROBE_MS = 1e4;
 var STALE_PROBE_MS = PROBE_MS + 1e3;
+var INTERVAL = /^(([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly))$/;
 var unusedLocks = /* @__PURE__ */ new WeakSet();
 function periodOf({ everyMs, period, keepMs }, now) {
   check(
@@ -621,6 +622,16 @@ function periodOf({ everyMs, period, keepMs }, now) {
   const early = Math.min(EARLY_MS_MAX, Math.floor(every / 10)), age = (now + early) % every - early;
   check(every <= keep && keep <= KEEP_MS_MAX, "keepMs must be at least everyMs, and both at most 31 days");
   return { key: period ?? new Date(now - age).toISOString().replace(".000", ""), keep, age };
+}
+function keyWarner(log) {
+  const warned = /* @__PURE__ */ new Set();
+  return (key) => {
+    const isInterval = INTERVAL.test(key), part = isInterval ? key : /(?:^|\/)(done\/|failed\/)/.exec(key)?.[1];
+    if (!part || warned.has(part)) return;
+    warned.add(part);
+    const problem = isInterval ? "looks like an interval; the job runs only once for each key, so the key must change with each period, such as the date" : `has the part ${part}, so lockctl jobs will show it under another job`;
+    log(`lockd: period key ${JSON.stringify(key)} ${problem}`);
+  };
 }
 async function touch(client, name, options) {
   const lock = await client.tryLock(name, options);
@@ -651,11 +662,12 @@ async function mark(client, lock, marker, keep) {
 function markFailure(client, name, key, atLeastMs) {
   return client.withLock(`${name}/failed`, () => touch(client, `${name}/failed/${key}`, { atLeastMs }), { mode: "shared", waitMs: 0 });
 }
-async function once(client, name, job, options) {
+async function once(client, name, job, options, warnOfKey) {
   checkOptions(options, [...HOLD_OPTIONS, "everyMs", "period", "keepMs", "waitMs"]);
   check(typeof name === "string" && typeof job === "function", "once needs one name and a function");
   const { everyMs, period, keepMs, waitMs, ...holdOptions } = options, elapsed = stopwatch();
   const { key, keep, age } = periodOf({ everyMs, period, keepMs }, Date.now()), marker = `${name}/done/${key}`;
+  warnOfKey(key);
   if (age < 0) await (0, import_promises2.setTimeout)(1 - age);
   let hasStarted = false;
   const runUnlessDone = async (lock) => {
@@ -706,6 +718,7 @@ var Client = class {
   #cluster;
   #owner;
   #log;
+  #warnOfKey;
   /** @type {Map<api.Lock, api.Claim[]>} */
   #holds = /* @__PURE__ */ new Map();
   /** @type {Map<string, {count: number, isHeld?: boolean}>} the waits for the same names, and the cause of their last warning */
@@ -733,6 +746,7 @@ var Client = class {
     this.#cluster = { ...connection(options, log), ttl_ms: ttlMs, timeout_ms: timeoutMs };
     this.#owner = owner;
     this.#log = log;
+    this.#warnOfKey = keyWarner(log);
   }
   /** @type {api.Client["lock"]} */
   async lock(names, options = {}) {
@@ -802,7 +816,7 @@ var Client = class {
   }
   /** @type {api.Client["once"]} */
   once(name, job, options) {
-    return once(this, name, job, options);
+    return once(this, name, job, options, this.#warnOfKey);
   }
   /**
    * Warns of a long wait, once for all that want the same names. Returns a function that ends the wait.

@@ -3,7 +3,7 @@ import {AsyncLocalStorage} from "node:async_hooks";
 import {hostname} from "node:os";
 import {connection} from "./connection.mjs";
 import {call, failure, guard, hold} from "./lockd.mjs";
-import {once, unusedLocks} from "./once.mjs";
+import {keyWarner, once, unusedLocks} from "./once.mjs";
 import {HOLD_OPTIONS, check, checkOptions, escapeName, refuseGenerator, toRequest, unescapeText} from "./request.mjs";
 
 /** @import * as api from "./types.js" */
@@ -29,6 +29,7 @@ export class Client {
   #cluster;
   #owner;
   #log;
+  #warnOfKey;
   /** @type {Map<api.Lock, api.Claim[]>} */
   #holds = new Map();
   /** @type {Map<string, {count: number, isHeld?: boolean}>} the waits for the same names, and the cause of their last warning */
@@ -45,6 +46,7 @@ export class Client {
     this.#cluster = {...connection(options, log), ttl_ms: ttlMs, timeout_ms: timeoutMs};
     this.#owner = owner;
     this.#log = log;
+    this.#warnOfKey = keyWarner(log);
   }
 
   /** @type {api.Client["lock"]} */
@@ -122,7 +124,7 @@ export class Client {
 
   /** @type {api.Client["once"]} */
   once(name, job, options) {
-    return once(this, name, job, options);
+    return once(this, name, job, options, this.#warnOfKey);
   }
 
   /**

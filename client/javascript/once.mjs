@@ -12,6 +12,7 @@ const EARLY_MS_MAX = 500;
 // A probe is a lease of its own. If its caller dies or its release fails, it blocks the marker until this maximum hold ends.
 const PROBE_MS = 10_000;
 const STALE_PROBE_MS = PROBE_MS + 1000;
+const INTERVAL = /^(([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly))$/;
 
 /** @type {WeakSet<Lock>} the locks whose job has not started */
 export const unusedLocks = new WeakSet();
@@ -27,6 +28,23 @@ export function periodOf({everyMs, period, keepMs}, now) {
   const early = Math.min(EARLY_MS_MAX, Math.floor(every / 10)), age = (now + early) % every - early;
   check(every <= keep && keep <= KEEP_MS_MAX, "keepMs must be at least everyMs, and both at most 31 days");
   return {key: period ?? new Date(now - age).toISOString().replace(".000", ""), keep, age};
+}
+
+/**
+ * Returns a function that logs once for each suspect part of a key, because the rest changes with each period.
+ * @type {(log: (line: string) => void) => (key: string) => void}
+ */
+export function keyWarner(log) {
+  const warned = new Set();
+  return (key) => {
+    const isInterval = INTERVAL.test(key), part = isInterval ? key : /(?:^|\/)(done\/|failed\/)/.exec(key)?.[1];
+    if (!part || warned.has(part)) return;
+    warned.add(part);
+    const problem = isInterval
+      ? "looks like an interval; the job runs only once for each key, so the key must change with each period, such as the date"
+      : `has the part ${part}, so lockctl jobs will show it under another job`;
+    log(`lockd: period key ${JSON.stringify(key)} ${problem}`);
+  };
 }
 
 /**
@@ -79,12 +97,16 @@ function markFailure(client, name, key, atLeastMs) {
   return client.withLock(`${name}/failed`, () => touch(client, `${name}/failed/${key}`, {atLeastMs}), {mode: "shared", waitMs: 0});
 }
 
-/** @type {(client: Client, name: string, job: (lock: Lock, key: string) => unknown, options: OnceOptions) => Promise<boolean>} */
-export async function once(client, name, job, options) {
+/**
+ * @type {(client: Client, name: string, job: (lock: Lock, key: string) => unknown, options: OnceOptions,
+ *   warnOfKey: (key: string) => void) => Promise<boolean>}
+ */
+export async function once(client, name, job, options, warnOfKey) {
   checkOptions(options, [...HOLD_OPTIONS, "everyMs", "period", "keepMs", "waitMs"]);
   check(typeof name === "string" && typeof job === "function", "once needs one name and a function");
   const {everyMs, period, keepMs, waitMs, ...holdOptions} = options, elapsed = stopwatch();
   const {key, keep, age} = periodOf({everyMs, period, keepMs}, Date.now()), marker = `${name}/done/${key}`;
+  warnOfKey(key);
   if (age < 0) await sleep(1 - age); // A timer can end a millisecond early.
 
   let hasStarted = false;

@@ -136,6 +136,24 @@ class Package(SharedClusterTest):
                 await assert.rejects(other.lock(name, {{atLeastMs: 1000, signal: AbortSignal.timeout(100)}}));
                 assert.equal(log.filter((line) => /may stay locked.*no lockd node replied/.test(line)).length, 2);""", cluster)
 
+    def test_a_period_key_that_is_probably_a_mistake_runs_with_one_warning(self) -> None:
+        self.run_program("""
+            const keys = ["24", "24h-1", "daily-1", "undone/1", "24h", "1h1.5ms", "@daily", "done/1", "a/failed/1", "a/done/2"];
+            for (const period of keys) {
+              for (const isDue of [true, false]) assert.equal(await client.once(name, () => {}, {period, keepMs: 600_000}), isDue);
+            }
+            assert.deepEqual(log.map((line) => line.split('"')[1]), keys.slice(4, 9));
+            assert.match(log.join(), /looks like an interval.*under another job/);""")
+
+    def test_an_unconfirmed_resignation_is_logged(self) -> None:
+        self.run_program("""
+            const stop = new AbortController();
+            await client.elect(name, () => {
+              globalThis.fetch = async () => new Response("no leader", {status: 503});
+              stop.abort();
+            }, {signal: stop.signal});
+            assert.match(log.join(), /may stay locked.*no leader/);""")
+
     def test_a_release_that_is_refused_is_logged(self) -> None:
         self.run_program("""
             await client.withLock(name, () => {

@@ -420,8 +420,10 @@ _DRIVERS: set[Driver] = set()
 
 def _end_process(make: Callable[[], Drain]) -> None:
     _perform_in_all_drivers(Flush)
-    callbacks.join(None, clock.now() + callbacks.WAIT_MAX)
+    deadline = clock.now() + callbacks.WAIT_MAX
+    callbacks.join(None, deadline)
     _perform_in_all_drivers(make)
+    callbacks.join(None, deadline)  # for the warnings of unconfirmed releases
 
 
 def _close_idle_sessions() -> None:

@@ -1,5 +1,6 @@
 """The part of `once` that both front ends share: the key of a period, its markers, and its deadline."""
 import contextlib
+import re
 import time
 from collections.abc import Iterator
 
@@ -12,11 +13,26 @@ _KEEP_MAX = 31 * 24 * 3600
 _KEEP_PERIODS = 3
 # Schedulers can fire early. A call this close to the next period, and in the last tenth of its own, belongs to the next one.
 _EARLY_MS_MAX = 500
+_INTERVAL = r"([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly)"
+_WARNED: dict[str, object] = {}  # by the suspect part of a key, because the rest changes with each period
 
 
 def key_of(start_ms: int) -> str:
     seconds, rest = divmod(start_ms, 1000)
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(seconds)) + (f".{rest:03}Z" if rest else "Z")
+
+
+def _warn_of_key(key: str) -> None:
+    if re.fullmatch(_INTERVAL, key):
+        part, problem = key, ("looks like an interval; the job runs only once for each key, "
+                              "so the key must change with each period, such as the date")
+    elif found := re.search("/(done/|failed/)", "/" + key):
+        part, problem = found[1], f"has the part {found[1]}, so lockctl jobs will show it under another job"
+    else:
+        return
+    call = object()
+    if _WARNED.setdefault(part, call) is call:
+        callbacks.LOG.warning('period key "%s" %s', key, problem)
 
 
 def _check_held(lock: BaseLock) -> None:
@@ -49,6 +65,7 @@ class Period:
         self.length = max(length, self.keep * 1000 // _KEEP_PERIODS / 1000) if every is None else length
         self._deadline = start + self.keep
         self._waits_until = clock.now() + arguments.time_limit("wait", self.wait)
+        _warn_of_key(records.decode(arguments.name_bytes(key)))
 
     @contextlib.contextmanager
     def probing(self, lock: BaseLock, timeout: float) -> Iterator[None]:

@@ -155,6 +155,19 @@ class CoreTest(unittest.TestCase):
         self.assertTrue(self.do(Release(hold), 11).is_done)
         self.assertRegex("".join(self.machine.outputs.warnings), "the release of lock .* is not confirmed")
 
+    def test_a_release_that_outlasts_the_lease_is_logged_once(self) -> None:
+        hold = self.acquire(1)
+        self.nodes.clear()
+        self.do(Release(hold), 2 * TTL)
+        [warning] = self.machine.outputs.warnings
+        self.assertRegex(warning, "the release of lock 'job' is not confirmed.*connection refused")
+
+    def test_a_drain_does_not_wait_for_an_open_if_no_node_responds(self) -> None:
+        self.nodes["a"] = FROZEN
+        self.do(Release(self.acquire()))
+        self.assertTrue(self.do(Drain()).is_done)
+        self.assertEqual(self.machine.outputs.warnings, [])
+
     def test_a_release_that_is_answered_with_not_leader_is_repeated(self) -> None:
         hold = self.acquire()
         self.nodes = {"a": {wire.RELEASE: pb.Error(code=pb.ERROR_CODE_NOT_LEADER, leader=pb.LeaderHint(client_address=b"b"))},

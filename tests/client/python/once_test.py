@@ -44,6 +44,15 @@ class BlockingTest(unittest.TestCase):
         self.cluster.ask("unlock", self.marker, "--now")
         self.assertEqual([self.once(period="q"), self.once(), self.runs], [True, True, ["p", "q", "p"]])
 
+    def test_a_key_that_is_probably_a_mistake_runs_with_one_warning(self):
+        keys = ["24", "24h-1", "daily-1", "undone/1", "24h", "1h1.5ms", "@daily", "done/1", "a/failed/1", "a/done/2"]
+        self.enterContext(mock.patch.object(once, "_WARNED", {}))
+        with self.assertLogs("lockd") as log:
+            self.assertEqual([[self.once(period=key), self.once(period=key)] for key in keys], [[True, False]] * len(keys))
+        self.assertEqual([line.split('"')[1] for line in log.output], keys[4:9])
+        self.assertIn("looks like an interval", log.output[0])
+        self.assertIn("under another job", log.output[3])
+
     def test_a_waiter_takes_over_after_a_failure_even_with_hold_options(self):
         def fail(lock, period):
             self.assertEqual(self.rival.get(self.name).holders[0].value, b"v")

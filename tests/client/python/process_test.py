@@ -21,7 +21,7 @@ from unittest import mock
 import lockd
 from interrupts import interrupt_at, interrupt_before
 from lockd import clock, entry
-from nodes import BIN, TIMEOUT, capture_log, eventually, shared_cluster
+from nodes import BIN, TIMEOUT, Cluster, capture_log, eventually, shared_cluster
 
 
 class ProcessTest(unittest.TestCase):
@@ -49,6 +49,26 @@ class ProcessTest(unittest.TestCase):
         done = subprocess.run([sys.executable, "-c", "import lockd, sys; lockd.tls_context(*sys.argv[1:])", *files],
                               input=b"sesame\n", capture_output=True, start_new_session=True, timeout=TIMEOUT, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_an_unconfirmed_resignation_is_logged_before_the_process_ends(self) -> None:
+        cluster, leaders = Cluster(self, 1, "--segment-bytes=1MiB"), []
+        start = ("import asyncio, lockd, logging, time\n"
+                 "logging.getLogger('lockd').addFilter(lambda _: not time.sleep(0.1))\n"
+                 f"settings = dict(endpoints={cluster.endpoints}, ttl=3600, timeout=3600)\n")
+        for script in ("c = lockd.Client(**settings); term = c.election('a').campaign(); input('leads\\n')",
+                       "with lockd.Client(**settings) as c: term = c.election('b').campaign(); input('leads\\n')",
+                       "async def main():\n"
+                       "  async with lockd.AsyncClient(**settings) as c: term = await c.election('c').campaign(); input('leads\\n')\n"
+                       "asyncio.run(main())"):
+            leader = self.enterContext(subprocess.Popen([sys.executable, "-c", start + script], text=True, stdin=subprocess.PIPE,
+                                                        stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
+            self.assertEqual(leader.stdout.readline(), "leads\n")
+            leaders.append(leader)
+        cluster.nodes[0].kill()
+        cluster.nodes[0].wait()
+        for leader in leaders:
+            print(file=leader.stdin, flush=True)
+        self.assertEqual([leader.communicate(timeout=TIMEOUT)[0].count("is not confirmed") for leader in leaders], [1, 1, 1])
 
     def test_examples(self) -> None:
         folder = Path(__file__).resolve().parents[3] / "client/examples/python"

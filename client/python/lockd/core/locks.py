@@ -82,6 +82,15 @@ class Locks:
         """Returns the holds that have no Release yet, including the lost ones."""
         return [acquire for acquire, attempt in self._attempt_of.items() if attempt.token and attempt.releases is None]
 
+    def warn_of_releases(self, cause: str) -> None:
+        """Logs the releases that callers still wait for."""
+        names = [attempt.spec.name for attempt in self._attempt_of.values()
+                 if any(not release.is_done for release in attempt.releases or ())]
+        if names:
+            others = f" and {len(names) - 1} more" if len(names) > 1 else ""
+            self._outputs.warnings.append(f"the release of lock '{names[0]}'{others} is not confirmed, so others may have to "
+                                          f"wait until the session expires in the cluster: {cause}")
+
     # ---- Operations
 
     def add(self, acquire: Acquire) -> None:

@@ -251,6 +251,9 @@ class Machine:
             if isinstance(operation, Release):
                 name = operation.acquire.spec.name
                 self.outputs.warnings.append(f"the release of lock '{name}' is not confirmed, and continues: {cause}")
+            else:  # After a Drain, the process may end before its releases time out.
+                for session in self._sessions:
+                    session.locks.warn_of_releases(cause)
             self.outputs.complete(operation)
 
     def _on_acquire_timeout(self, acquire: Acquire, cause: str, now: float) -> None:

@@ -63,6 +63,7 @@ class Session:
         self.has_ended = bool(holds) or self.locks.is_empty()
         self.has_expired = self.is_retired = True
         self.displaced += self.locks.take_waiters()
+        self.locks.warn_of_releases(cause)
         self.locks.lose_all(cause, is_taken_away=False)
 
     def end(self, cause: str) -> None:

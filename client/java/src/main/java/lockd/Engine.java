@@ -42,6 +42,8 @@ final class Engine {
   final List<Runnable> dueCallbacks = new ArrayList<>();
   final LeaderFinder finder;
   final LostSessions lostSessions = new LostSessions();
+  /** The latch of the last warning of an unconfirmed release, or null. */
+  volatile CountDownLatch releaseWarning;
   private final List<Session> sessions = new ArrayList<>(); // Only the last one can take new requests.
   private final List<Read> reads = new ArrayList<>();
   // One list for each thread that waits in close(), and so cannot close its holds.
@@ -140,6 +142,7 @@ final class Engine {
       }
     });
     wakeups.awaitUninterruptibly(drained);
+    Threads.awaitWarning(releaseWarning);
   }
 
   /** Makes the writer thread send the buffered requests. */
@@ -226,7 +229,10 @@ final class Engine {
         int last = dueCallbacks.size() - 1;
         while (last >= 0 && Threads.tryStart(Threads.NEW, dueCallbacks.get(last))) dueCallbacks.remove(last--);
       }
-      if (isClosed && mayCloseReturn()) drained.complete(null);
+      if (isClosed && !drained.isDone() && mayCloseReturn()) {
+        for (Session session : sessions) session.locks.timeOutReleases(Clock.NEVER);
+        drained.complete(null);
+      }
       if (!isTicking) {
         Threads.NEW.execute(this::tick);
         isTicking = true;

@@ -85,11 +85,7 @@ final class Locks {
 
   /** Does everything that depends on time. */
   void tick(long now) {
-    long before = now - engine.settings.timeout();
-    if (!awaitedSince.isEmpty() && awaitedSince.values().iterator().next() < before) {
-      stopAwaitingReleases(before,
-          Threads.startWarning("a release or downgrade is not confirmed, and continues: " + engine.describeOutage()));
-    }
+    timeOutReleases(now - engine.settings.timeout());
     open.tick(sent.keySet(), now);
     for (Waiter waiter : sent.keySet()) {
       if (!waiter.wasQueued || waiter.request.maxHoldMs == 0) continue;
@@ -180,6 +176,14 @@ final class Locks {
     }));
   }
 
+  /** Like {@link #stopAwaitingReleases}, but logs a warning if there are any. */
+  void timeOutReleases(long before) {
+    if (awaitedSince.isEmpty() || awaitedSince.values().iterator().next() >= before) return;
+    engine.releaseWarning =
+        Threads.startWarning("a release or downgrade is not confirmed, and continues: " + engine.describeOutage());
+    stopAwaitingReleases(before, engine.releaseWarning);
+  }
+
   /** Lets callers stop waiting for releases and downgrades that began before this time. The requests continue. */
   private void stopAwaitingReleases(long before, CountDownLatch logged) {
     awaitedSince.entrySet().removeIf(entry -> {
@@ -195,7 +199,11 @@ final class Locks {
       if (attempt.hold != null) holds.add(attempt.hold);
     }
     open.loseAll(cause);
-    if (wasTakenAway) OpenHolds.lose(holds, cause);
+    if (wasTakenAway) {
+      OpenHolds.lose(holds, cause);
+    } else {
+      timeOutReleases(Clock.NEVER);
+    }
     for (HoldState hold : holds) hold.released.complete(null);
     stopAwaitingReleases(Clock.NEVER, null);
   }

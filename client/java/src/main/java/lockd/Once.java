@@ -2,9 +2,13 @@ package lockd;
 
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /**
  * The period of a scheduled job, for {@link LockdClient#once}. It is immutable, and can be used many times. The methods
@@ -14,6 +18,11 @@ public final class Once {
   private static final Duration KEEP_MAX = Duration.ofDays(31);
   private static final int KEEP_PERIODS = 3;
   private static final long EARLY_MS_MAX = 500;
+  private static final Pattern INTERVAL =
+      Pattern.compile("([0-9]+(\\.[0-9]+)?(ms|s|m|h|d|w))++|@?(hourly|daily|nightly|weekly|monthly)");
+  private static final Pattern MARKER_PART = Pattern.compile("(?:^|/)(done/|failed/)");
+  /** Has only the suspect part of each key, because the rest changes with each period. */
+  private static final Set<String> WARNED = ConcurrentHashMap.newKeySet();
 
   /** The work of one period. */
   @FunctionalInterface
@@ -112,6 +121,7 @@ public final class Once {
     String name = request.claims.get(0).name();
     String marker = name + "/done/" + period;
     LockRequest probe = LockRequest.shared(marker);
+    warnOfKey(period);
 
     Thread.sleep(Math.max(0, -ageAt(nowMs)));
     long waitNanos = Clock.nanos(wait != null ? wait : keep);
@@ -143,6 +153,17 @@ public final class Once {
       } else {
         hold.closeUnused();
       }
+    }
+  }
+
+  private static void warnOfKey(String key) {
+    Matcher part = MARKER_PART.matcher(key);
+    if (INTERVAL.matcher(key).matches() && WARNED.add(key)) {
+      Threads.log("period key \"" + key + "\" looks like an interval; the job runs only once for each key, "
+          + "so the key must change with each period, such as the date", null);
+    } else if (part.find() && WARNED.add(part.group(1))) {
+      Threads.log("period key \"" + key + "\" has the part " + part.group(1)
+          + ", so lockctl jobs will show it under another job", null);
     }
   }
 

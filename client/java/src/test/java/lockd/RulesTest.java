@@ -259,6 +259,51 @@ public class RulesTest {
     }
   }
 
+  @Test
+  public void aResignationThatOutlastsTheLeaseIsLogged() throws Exception {
+    Hold term = client.election("a").campaign("");
+    node.kill();
+    sleep(300);
+    Future<Void> resigned = term.closeAsync();
+    sleep(300);
+    resigned.get();
+    assertTrue(warnings.toString(), warnings.toString().contains("is not confirmed"));
+  }
+
+  @Test
+  public void aResignationThatOutlastsTheCloseOfTheClientIsLogged() throws Exception {
+    Hold term = client.election("a").campaign("");
+    node.kill();
+    term.closeAsync();
+    client.close();
+    assertTrue(warnings.toString(), warnings.toString().contains("is not confirmed"));
+  }
+
+  @Test
+  public void closeDoesNotWaitForAnOpenIfNoNodeResponds() throws Exception {
+    try (FakeNode frozen = new FakeNode()) {
+      frozen.ignoredOpcode = Frame.HELLO;
+      LockdClient timeless = node.client(new Clock(() -> 1, () -> 1, () -> -1)).endpoints(frozen.endpoint()).build();
+      Worker<Hold> waiter = new Worker<>(() -> timeless.acquire("a"));
+      eventually(() -> frozen.received.contains(Frame.HELLO));
+      timeless.close();
+      assertCause(LockdException.class, waiter);
+    }
+  }
+
+  @Test
+  public void aPeriodKeyThatIsProbablyAMistakeRunsWithOneWarning() throws Exception {
+    List<String> keys =
+        List.of("24", "24h-1", "daily-1", "undone/1", "24h", "1h1.5ms", "@daily", "done/1", "a/failed/1", "a/done/2");
+    for (String key : keys) {
+      assertTrue(client.once(exclusive("job"), Once.period(key, LONG), (hold, period) -> {}));
+      assertFalse(client.once(exclusive("job"), Once.period(key, LONG), (hold, period) -> {}));
+    }
+    assertEquals(keys.subList(4, 9),
+        warnings.stream().filter(line -> line.startsWith("period key")).map(line -> line.split("\"")[1]).toList());
+    assertTrue(warnings.toString().matches(".*looks like an interval.*under another job.*"));
+  }
+
   private void sleep(long seconds) {
     slept.addAndGet(seconds * Clock.SECOND);
   }
