@@ -1,4 +1,4 @@
-"""Tests which projects the installed C++ libraries accept, and that the others get an error with the reason."""
+"""Tests what an installation contains, which projects its C++ libraries accept, and that the others get the reason."""
 import os
 import re
 import shlex
@@ -7,6 +7,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from contents import check_contents, files_in
 from nodes import BIN, shared_cluster
 
 CXX = os.environ.get("CXX", "g++")
@@ -49,6 +50,22 @@ class Installation(unittest.TestCase):
         self.write("CMakeLists.txt", f"cmake_minimum_required(VERSION 3.25)\nproject(app CXX)\n{commands}\n")
         output = self.execute("cmake", "-B", "build", "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={self.prefix}", fails=fails)
         return " ".join(output.split())
+
+
+class Programs(Installation):
+    components = ("server", "tools")
+
+    def test_the_installation_is_complete_and_refers_to_its_own_manual(self):
+        check_contents(self, Path(self.prefix), self.prefix)
+
+    def test_the_debian_package_has_the_same_files(self):
+        self.execute("cpack", "--config", BIN.resolve().parent / "CPackConfig.cmake", "-B", self.folder,
+                     "-D", "CPACK_COMPONENTS_ALL=server;tools;service")
+        self.execute("dpkg-deb", "--extract", *self.folder.glob("*.deb"), ".")
+        check_contents(self, self.folder / "usr", "/usr")
+        difference = files_in(self.folder / "usr") ^ files_in(Path(self.prefix))
+        self.assertEqual({name for name in difference if "/licenses/" not in name},
+                         {"share/doc/lockd/changelog", "share/doc/lockd/copyright", "share/zsh/vendor-completions/_lockctl"})
 
 
 class FindPackage(Installation):

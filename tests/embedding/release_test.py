@@ -16,6 +16,8 @@ import zipfile
 from datetime import datetime, timezone
 from pathlib import Path
 
+from contents import check_contents
+
 ROOT = Path(__file__).resolve().parents[2]
 DIST = ROOT / "build/dist"
 VERSION = subprocess.check_output([ROOT / "tools/release", "--version"], text=True).strip()
@@ -94,8 +96,9 @@ class Release(unittest.TestCase):
             self.assertIn(f"linux-{arch}.tar.gz", (DIST / "SHA256SUMS").read_text())
             root = self.unpack(arch)
             run("sha256sum", "--check", "SHA256SUMS", cwd=root)
+            check_contents(self, root, "/usr/local")
             self.assertIn("Apache", (root / "share/doc/lockd/licenses/libssl-dev").read_text())
-            for name, section in (("lockd", 8), ("lockctl", 1), ("lockbench", 1)):
+            for name, section in (("lockd", 8), ("lockctl", 1), ("lockbench", 1), ("wal_dump", 1)):
                 self.assertNotRegex(run("readelf", "-ld", root / "bin" / name), "INTERP|NEEDED")
                 self.assertIn("Usage:", (root / f"share/man/man{section}/{name}.{section}").read_text())
 
@@ -120,9 +123,7 @@ class Release(unittest.TestCase):
         output = run(shutil.which("unshare"), "--pid", "--mount-proc", "--kill-child", shutil.which("bash"), "-ec", script,
                      cwd=folder, env={"PATH": str(prefix / "bin"), "TZ": zone})
         self.assertEqual(output.count("report sent"), 1, output)
-        for name in ("share/doc/lockd/docs/install.md", "share/lockd/lockd.service", "share/lockd/lockd.conf",
-                     "bin/lockd-restore-drill"):
-            self.assertTrue((prefix / name).is_file(), name)
+        check_contents(self, prefix, "/usr/local")
 
     def test_hosts_file_and_aarch64_among_x86_64(self):
         root = self.new_root({"hosts": "".join(f"{address} {host}\n" for host, address in HOSTS.items())})

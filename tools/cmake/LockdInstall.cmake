@@ -1,10 +1,7 @@
 # What `cmake --install` puts where, by component:
 #
-#   server   bin/                lockd, lockd-restore-drill
-#            share/lockd/        systemd units, configuration and logrotate files, to copy into /etc
-#            share/doc/lockd/    the manual
-#   tools    bin/                lockctl, lockbench, wal_dump
-#            share/              completion of lockctl for bash and zsh; both: man pages
+#   server   lockd, its systemd units and sample files, and the manual (LockdContents.cmake)
+#   tools    lockctl, lockbench and wal_dump (LockdContents.cmake)
 #   client   lib/                liblockd_client.a, or .so with BUILD_SHARED_LIBS
 #            lib/cmake/lockd/    for find_package(lockd): the target lockd::client
 #            lib/pkgconfig/      lockd.pc
@@ -109,53 +106,6 @@ endfunction()
 lockd_install_c(lockd_c_library c c)
 
 if(LOCKD_BUILD_PROGRAMS)
-  # Made by the programs themselves.
-  set(made_dir ${PROJECT_BINARY_DIR}/made)
-  file(MAKE_DIRECTORY ${made_dir})
-  function(lockd_make_man_page component program section argument about)
-    set(page ${made_dir}/${program}.${section})
-    add_custom_command(OUTPUT ${page} DEPENDS ${program} ${PROJECT_SOURCE_DIR}/tools/cmake/ManPage.cmake VERBATIM
-      COMMAND ${CMAKE_COMMAND} -D PROGRAM=$<TARGET_FILE:${program}> -D ARGUMENT=${argument} -D SECTION=${section}
-        -D "EMULATOR=${CMAKE_CROSSCOMPILING_EMULATOR}" -D ABOUT=${about} -D PAGE=${page} -P ${PROJECT_SOURCE_DIR}/tools/cmake/ManPage.cmake)
-    add_custom_target(${program}_man_page DEPENDS ${page})
-    install(FILES ${page} DESTINATION ${CMAKE_INSTALL_MANDIR}/man${section} COMPONENT ${component})
-  endfunction()
-  foreach(shell bash zsh)
-    add_custom_command(OUTPUT ${made_dir}/completion.${shell} DEPENDS lockctl
-      COMMAND lockctl completion ${shell} >${made_dir}/completion.${shell})
-  endforeach()
-  add_custom_target(lockctl_completion DEPENDS ${made_dir}/completion.bash ${made_dir}/completion.zsh)
-
-  lockd_build_first(server lockd lockd_man_page)
-  install(TARGETS lockd COMPONENT server)
-  install(PROGRAMS ${PROJECT_SOURCE_DIR}/tools/package/lockd-restore-drill TYPE BIN COMPONENT server)
-  foreach(file lockd.service lockd-backup.service lockd-backup.timer lockd.conf backup.conf lockd.logrotate)
-    install(FILES ${PROJECT_SOURCE_DIR}/tools/package/${file} DESTINATION ${CMAKE_INSTALL_DATADIR}/lockd COMPONENT server)
-  endforeach()
-  lockd_make_man_page(server lockd 8 --help "one node of a distributed lock service")
-  # The manual keeps the layout of the source tree, so that its links to pages and examples work. Log messages refer to it.
-  set(manual_dir ${CMAKE_INSTALL_DATAROOTDIR}/doc/lockd)
-  install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${manual_dir} COMPONENT server)
-  install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/CHANGELOG.md ${PROJECT_SOURCE_DIR}/SECURITY.md
-    DESTINATION ${manual_dir}
-    COMPONENT server)
-  install(FILES ${PROJECT_SOURCE_DIR}/protocol/lock.proto ${PROJECT_SOURCE_DIR}/protocol/example_frames.txt
-    DESTINATION ${manual_dir}/protocol COMPONENT server)
-  install(FILES ${PROJECT_SOURCE_DIR}/protocol/base/lock_mode.h DESTINATION ${manual_dir}/protocol/base COMPONENT server)
-  install(FILES ${PROJECT_SOURCE_DIR}/protocol/view/records.h DESTINATION ${manual_dir}/protocol/view COMPONENT server)
-  install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/examples ${PROJECT_SOURCE_DIR}/client/javascript
-    ${PROJECT_SOURCE_DIR}/client/include DESTINATION ${manual_dir}/client COMPONENT server
-    PATTERN CMakeLists.txt EXCLUDE PATTERN __pycache__ EXCLUDE)
-  install(DIRECTORY ${PROJECT_SOURCE_DIR}/tools/package/examples DESTINATION ${manual_dir}/tools/package COMPONENT server)
-  lockd_build_first(tools lockctl lockbench wal_dump
-    lockctl_man_page lockbench_man_page wal_dump_man_page lockctl_completion)
-  install(TARGETS lockctl lockbench wal_dump COMPONENT tools)
-  lockd_make_man_page(tools lockctl 1 manual "runs commands under a lock, and manages a lockd cluster")
-  lockd_make_man_page(tools lockbench 1 --help "measures a lockd cluster")
-  lockd_make_man_page(tools wal_dump 1 --help "prints and checks the log and the snapshots of a lockd node")
-  install(FILES ${made_dir}/completion.bash RENAME lockctl COMPONENT tools
-    DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
-  install(FILES ${made_dir}/completion.zsh RENAME _lockctl COMPONENT tools
-    DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
+  include(LockdContents)
   include(LockdPackages)
 endif()

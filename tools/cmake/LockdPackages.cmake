@@ -7,16 +7,15 @@
 #   liblockd-c-dev     its header
 #   python3-lockd      the client in Python
 #
-# `cmake --install` puts the units and the configuration only into share/lockd, not into system directories.
-set(package_files ${PROJECT_SOURCE_DIR}/tools/package)
-install(FILES ${package_files}/lockd.service ${package_files}/lockd-backup.service ${package_files}/lockd-backup.timer
-  DESTINATION /usr/lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
+# LockdContents.cmake lists the files of lockd. The component `service` adds those that only a package can have.
 install(FILES ${package_files}/lockd.conf ${package_files}/backup.conf DESTINATION /etc/lockd
   COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES ${package_files}/lockd.logrotate DESTINATION /etc/logrotate.d RENAME lockd COMPONENT service EXCLUDE_FROM_ALL)
-install(FILES ${package_files}/grafana-dashboard.json ${package_files}/prometheus-alerts.yml DESTINATION /usr/share/lockd
-  COMPONENT service EXCLUDE_FROM_ALL)
-install(DIRECTORY ${package_files}/examples DESTINATION /usr/share/lockd COMPONENT service EXCLUDE_FROM_ALL)
+if(lockd_links_archives)
+  lockd_build_first(service lockd lockctl lockbench wal_dump EXCLUDE_FROM_ALL)
+  install(CODE "execute_process(COMMAND \"${PROJECT_SOURCE_DIR}/tools/static/licences.sh\" \"${PROJECT_BINARY_DIR}\"
+    \"\$ENV{DESTDIR}/usr/share/doc/lockd/licenses\" COMMAND_ERROR_IS_FATAL ANY)" COMPONENT service EXCLUDE_FROM_ALL)
+endif()
 # Debian's zsh looks here for the completions of packages.
 lockd_build_first(service lockctl_completion EXCLUDE_FROM_ALL)
 install(FILES ${PROJECT_BINARY_DIR}/made/completion.zsh DESTINATION /usr/share/zsh/vendor-completions RENAME _lockctl
@@ -28,40 +27,23 @@ foreach(package libabsl-dev libprotobuf-dev)
   install(FILES ${PROJECT_BINARY_DIR}/client/c/private_copies/sources/${package}/debian/copyright RENAME ${package}
     DESTINATION share/doc/liblockd-c${c_abi_version}/licenses COMPONENT c_runtime EXCLUDE_FROM_ALL)
 endforeach()
-foreach(package lockd lockd-client-dev lockd-testing-dev liblockd-c${c_abi_version} liblockd-c-dev python3-lockd)
-  set(component service)
-  if(package STREQUAL "lockd-client-dev")
-    set(component client_licence)
-  elseif(package STREQUAL "lockd-testing-dev")
-    set(component testing_licence)
-  elseif(package STREQUAL "liblockd-c${c_abi_version}")
-    set(component c_runtime)
-  elseif(package STREQUAL "liblockd-c-dev")
-    set(component c_development)
-  elseif(package STREQUAL "python3-lockd")
-    set(component python)
-  endif()
-  install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/${package} RENAME copyright
-    COMPONENT ${component} EXCLUDE_FROM_ALL)
-endforeach()
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_CONTACT "The lockd project <lockd@localhost>")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "distributed lock service")
 set(CPACK_PACKAGE_DIRECTORY ${PROJECT_BINARY_DIR}/packages)
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
+set(CPACK_PRE_BUILD_SCRIPTS ${CMAKE_CURRENT_LIST_DIR}/DebianDocuments.cmake)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_VERBATIM_VARIABLES ON)
 
-set(CPACK_COMPONENTS_ALL server tools service client client_licence testing testing_licence c_runtime c_development python)
+set(CPACK_COMPONENTS_ALL server tools service client testing c_runtime c_development python)
 set(CPACK_COMPONENTS_GROUPING ONE_PER_GROUP)
 set(CPACK_COMPONENT_SERVER_GROUP lockd)
 set(CPACK_COMPONENT_TOOLS_GROUP lockd)
 set(CPACK_COMPONENT_SERVICE_GROUP lockd)
 set(CPACK_COMPONENT_CLIENT_GROUP client)
-set(CPACK_COMPONENT_CLIENT_LICENCE_GROUP client)
 set(CPACK_COMPONENT_TESTING_GROUP testing)
-set(CPACK_COMPONENT_TESTING_LICENCE_GROUP testing)
 set(CPACK_COMPONENT_C_RUNTIME_GROUP c)
 set(CPACK_COMPONENT_C_DEVELOPMENT_GROUP cdev)
 set(CPACK_COMPONENT_PYTHON_GROUP python)
@@ -88,7 +70,7 @@ set(CPACK_DEBIAN_CLIENT_PACKAGE_DEPENDS
 
 set(CPACK_DEBIAN_TESTING_PACKAGE_NAME lockd-testing-dev)
 set(CPACK_DEBIAN_TESTING_PACKAGE_SECTION libdevel)
-set(CPACK_DEBIAN_TESTING_DESCRIPTION "Simulated cluster for the unit tests of programs that use the C++ client library.")
+set(CPACK_DEBIAN_TESTING_DESCRIPTION "Simulated cluster for the unit tests of programs that use the C++ client.")
 set(CPACK_DEBIAN_TESTING_PACKAGE_DEPENDS "lockd-client-dev (= ${PROJECT_VERSION})")
 
 set(CPACK_DEBIAN_C_PACKAGE_NAME liblockd-c${c_abi_version})
