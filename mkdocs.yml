@@ -25,8 +25,9 @@ markdown_extensions:
   - toc: {permalink: true}
 
 nav:
-  - Home: README.md
+  - Home: index.md
   - Using lockd:
+      - Overview: overview.md # README.md
       - Installing: install.md
       - tutorial.md
       - concepts.md
@@ -48,18 +49,18 @@ nav:
       - HTTP: http.md
   - Operations:
       - operations/deployment.md
+      - reference/containers.md
       - operations/certificates.md
+      - operations/security.md
       - operations/monitoring.md
+      - operations/web-ui.md
       - operations/backups.md
       - operations/members.md
       - operations/upgrades.md
+      - operations/sizing.md
+      - operations/quotas.md
+      - operations/several-clusters.md
       - operations/troubleshooting.md
-      - Further topics:
-          - operations/security.md
-          - operations/quotas.md
-          - operations/sizing.md
-          - operations/web-ui.md
-          - operations/several-clusters.md
   - Reference:
       - reference/lockd.md
       - reference/lockctl.md
@@ -68,8 +69,8 @@ nav:
       - reference/exit-statuses.md
       - reference/metrics.md
       - reference/limits.md
+      - reference/clients.md
       - reference/operations.md
-      - reference/containers.md
       - reference/older-upgrades.md
       - reference/cpp-api.md
       - C++ classes and headers: cpp-reference/files.html

@@ -84,6 +84,16 @@ class Site(unittest.TestCase):
     def test_the_downloads_link_to_the_releases_of_the_repository(self):
         self.assertIn(f"{REPOSITORY}/releases", self.pages[SITE / "install.html"].links)
 
+    def test_the_home_page_leads_to_the_readme(self):
+        self.assertIn("The lockd manual", self.pages[SITE / "index.html"].text)
+        self.assertIn("overview.html", self.pages[SITE / "index.html"].links)
+        self.assertIn("./tools/run", self.pages[SITE / "overview.html"].text)
+
+    def test_the_theme_has_the_hooks_that_keep_prompts_and_output_from_being_copied(self):
+        for name, pattern in (("data-md-copying", "assets/javascripts/bundle*.js"), ('class="gp"', "tutorial.html"),
+                              ('class="go"', "tutorial.html")):
+            self.assertTrue(any(name in path.read_text("utf-8") for path in SITE.glob(pattern)), name)
+
     def test_the_search_finds_a_flag_and_a_class(self):
         entries = json.loads((SITE / "search/search_index.json").read_text())["docs"]
         self.assertIn("reference/lockd.html", [entry["location"] for entry in entries if "--data-dir" in entry["text"]])

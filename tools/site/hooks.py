@@ -20,7 +20,8 @@ from mkdocs.structure.pages import Page
 
 ROOT = Path(__file__).resolve().parents[2]
 GENERATED = ROOT / "build/site-parts"
-ROOT_PAGES = ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md")
+# The pages of the root folder, with their names in the site. Under its own name, the README would replace the home page.
+ROOT_PAGES = {"README.md": "overview.md", **{name: name for name in ("CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md")}}
 LINK = re.compile(r"(?P<code>`[^`]*`)|\]\((?P<path>[^)\s#:]+)(?=[)#])")
 FENCE = re.compile(r"( *)```(\w*)")
 LIST_ITEM = re.compile(r"(- |\d+\. )")
@@ -81,7 +82,7 @@ def with_site_links(line: str, page: Page, files: Files, config: Any) -> str:
         if target.is_relative_to(config.docs_dir):
             name = str(target.relative_to(config.docs_dir))
         elif target.parent == ROOT and target.name in ROOT_PAGES:
-            name = target.name
+            name = ROOT_PAGES[target.name]
         elif target == ROOT / "client/include/lockd":
             name = "cpp-reference/files.html"
         else:
@@ -126,8 +127,8 @@ def on_files(files: Files, config: Any) -> Files:
     run_doxygen()
     for path in sorted((GENERATED / "cpp-reference").rglob("*.*")):
         add(files, config, GENERATED, str(path.relative_to(GENERATED)))
-    for name in ROOT_PAGES:
-        add(files, config, ROOT, name)
+    for source, name in ROOT_PAGES.items():
+        files.get_file_from_path(add(files, config, ROOT, name)).abs_src_path = str(ROOT / source)
     for name in ("site/icon.svg", "site/manual.css"):
         add(files, config, ROOT / "tools", name)
     return files
