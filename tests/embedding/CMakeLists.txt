@@ -14,6 +14,3 @@ add_dependencies(embedding_test lockd lockctl lockbench wal_dump lockd_client_li
 # Builds program/with_fake_cluster.cc, with clang too.
 lockd_python_test(installed e2e-slow NEEDS clang++-14)
 set_property(TEST embedding/installed APPEND PROPERTY ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER}")
-
-lockd_script_test(embedding/pods e2e-slow
-  unshare --mount --net ${CMAKE_CURRENT_SOURCE_DIR}/pods_on_host.sh $<TARGET_FILE_DIR:lockd> NEEDS namespaces python3-yaml)

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # usage: tests/embedding/containers.sh
 # Builds the Containerfile with Buildah from the archives in build/dist, and runs the result as a container engine would:
-# as the image's user, on a read-only root. Then runs it as the pods of the Kubernetes manifest. Needs root.
+# as the image's user, on a read-only root. tests/deployment/kubernetes tests the manifests. Needs root.
 set -euo pipefail
 if [[ ${LOCKD_NAMESPACES:-} != own ]]; then
   LOCKD_NAMESPACES=own exec unshare --mount --net --pid --mount-proc --kill-child "$0"
 fi
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 umask 022
-mount --no-mtab -t tmpfs tmpfs /run # for the images, the volumes and the names of ip netns
+mount --no-mtab -t tmpfs tmpfs /run # for the images and the volume
 
 buildah() { TMPDIR=/run command buildah --root /run/storage --runroot /run/state --storage-driver vfs "$@"; }
 # build NAME [FLAG...]: prints the folder with the image's files.
@@ -33,7 +33,7 @@ environment+=(LOCKD_SEGMENT_BYTES=1MiB LOCKD_DISK_RESERVE=0)
 program=$(setting Entrypoint)
 
 # An engine adds the mount points, and gives a new volume the owner and mode of the image's directory.
-mkdir -p "$image"/{dev,proc} "$image"/etc/lockd/{nodes,node-tls,admin-tls}
+mkdir -p "$image"/{dev,etc,proc}
 echo '127.0.0.1 localhost' >"$image/etc/hosts"
 cp -a "$image/var/lib/lockd" /run/volume
 mount --no-mtab --bind -o ro "$image" "$image"
@@ -48,6 +48,3 @@ node=$!
 kill $node
 wait $node
 [[ -d /run/volume/node/wal ]]
-umount --no-mtab "$image/var/lib/lockd"
-
-/usr/bin/python3 -B tests/embedding/pods.py "$image" tools/package/kubernetes "${environment[@]}"

@@ -14,7 +14,7 @@ data:
   LOCKD_KEY: /etc/lockd/admin-tls/tls.key
   LOCKD_AUTHORITY: /etc/lockd/admin-tls/ca.crt
 ---
-# The next three objects create a CA for this cluster. To use your own, change the issuerRef of the last two.
+# The next three objects create a CA for this cluster. To use your own, change the issuerRef of the last three.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
@@ -71,6 +71,19 @@ metadata:
 spec:
   secretName: lockd-admin
   commonName: admin
+  usages: [digital signature, client auth]
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
+  issuerRef: {name: lockd, kind: Issuer}
+---
+# For backups/cronjob.yaml.
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: lockd-backup
+  labels: {app.kubernetes.io/name: lockd}
+spec:
+  secretName: lockd-backup
+  commonName: backup
   usages: [digital signature, client auth]
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
   issuerRef: {name: lockd, kind: Issuer}
