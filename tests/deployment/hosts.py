@@ -15,6 +15,7 @@ To get a shell on the running host NAME from another terminal:
     nsenter --all --target "$(pgrep --parent "$(pgrep -f '^systemd-nspawn .*--machine=NAME ')")" bash
 """
 import ctypes
+import fcntl
 import hashlib
 import os
 import platform
@@ -65,8 +66,11 @@ def debian_image(installed: Sequence[str] = (), installable: Sequence[str] = ())
                  " ".join(sorted(set(installable)))]
     key = hashlib.sha256(repr([BUILD_IMAGE, arguments]).encode()).hexdigest()[:16]
     image = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / f"lockd/hosts/{key}.tar"
-    if not image.exists():
-        image.parent.mkdir(parents=True, exist_ok=True)
+    image.parent.mkdir(parents=True, exist_ok=True)
+    with image.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # Another test may be building the same image.
+        if image.exists():
+            return image
         with tempfile.TemporaryDirectory(dir=image.parent) as folder:
             build = subprocess.run(["unshare", "--mount-proc", "--pid", "--kill-child", "sh", "-ec", BUILD_IMAGE, "-", *arguments],
                                    cwd=folder, env={**os.environ, **ENVIRONMENT, "TMPDIR": "/tmp"}, stdin=subprocess.DEVNULL,
@@ -157,6 +161,7 @@ class Host:
                    ip netns add {name}
                    ip link add to-{name} master hosts up type veth peer name eth0 address {mac} netns {name}
                    ip -netns {name} address add {address}/24 dev eth0
+                   ip -netns {name} link set lo up
                    ip -netns {name} link set eth0 up""")
 
     def __enter__(self) -> "Host":

@@ -1,5 +1,4 @@
 lockd_python_test(fencing e2e-extra NEEDS strace)
 lockd_python_test(manual e2e-extra)
 lockd_python_test(reference e2e-extra)
-lockd_python_test(operations e2e-slow NEEDS namespaces overlayfs ${PROJECT_SOURCE_DIR}/build/prometheus/usr/bin/prometheus)
-set_tests_properties(docs/operations PROPERTIES TIMEOUT 600)
+lockd_python_test(schedules e2e-extra NEEDS /usr/share/zoneinfo/Europe/Helsinki)

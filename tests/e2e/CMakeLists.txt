@@ -80,9 +80,6 @@ lockd_python_test(settings e2e-extra)
 lockd_python_test(printed_commands e2e-extra)
 
 if(NOT LOCKD_SANITIZE)  # Sanitizers make system calls that the service may not.
-  execute_process(COMMAND findmnt --first-only --noheadings --types cgroup2 --options rw --output TARGET
-    OUTPUT_VARIABLE cgroups OUTPUT_STRIP_TRAILING_WHITESPACE)
-  lockd_python_test(systemd e2e-slow ${cgroups} NEEDS namespaces overlayfs cgroup2 /lib/systemd/systemd logrotate)
   lockd_python_test(system_calls e2e-extra systemd-analyze NEEDS systemd-analyze)
   lockd_python_test(open_mount e2e-extra NEEDS namespaces fuse bindfs)
 endif()

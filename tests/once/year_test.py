@@ -207,7 +207,7 @@ class YearTest(unittest.TestCase):
 
     def test_cron(self):
         """Some crons fire twice in a repeated hour. Debian's makes up for a removed hour at its end."""
-        [line] = re.findall(r"(?m)^0 3 \* \* \* (.*)", MANUAL)
+        [line] = re.findall(r"(?m)^0 5 \* \* \* .*; (lockctl .*)", MANUAL)
         flags = dict(zip(("day", "hour", "month"), re.findall(r"`(--period .*?)` \|", MANUAL), strict=True))
         calls = []
         for index, variant in enumerate(VARIANTS):
@@ -233,10 +233,10 @@ class YearTest(unittest.TestCase):
         units = configparser.ConfigParser(interpolation=None)
         for kind in ("service", "timer"):
             units.read_string((ROOT / f"tools/package/examples/lockctl-lock.{kind}").read_text().replace("\\\n", " "))
-        line = replaced(shlex.split(units["Service"]["ExecStart"])[2], ("exec /usr/bin/", ""), ("$$", "$"), ("%%", "%"))
+        line = replaced(shlex.split(units["Service"]["ExecStart"])[2], ("exec ", ""), ("$$", "$"), ("%%", "%"))
         calls = []
         for index, variant in enumerate(VARIANTS):
-            calendar = replaced(units["Timer"]["OnCalendar"], ("* 03:00", f"{variant.day} {variant.hours}:{variant.minute}"))
+            calendar = replaced(units["Timer"]["OnCalendar"], ("* 05:00", f"{variant.day} {variant.hours}:{variant.minute}"))
             shown = output_of("systemd-analyze", "calendar", f"--iterations={len(list(slots(variant)))}",
                               f"--base-time=@{START // 1000}", calendar, env=os.environ | {"TZ": variant.zone})
             firings = [to_ms(datetime.fromisoformat(time + "Z")) for time in re.findall(r": \w{3} (.{19}) UTC", shown)]

@@ -22,7 +22,6 @@ from lockd.core.wire import crc32c
 from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
 
 HELLO, ATTACH, CLOSE = 1, 17, 19  # opcodes
-RECIPES = (Path(__file__).resolve().parents[2] / "docs/recipes.md").read_text()
 MANUAL = (Path(__file__).resolve().parents[2] / "docs/lockctl.md").read_text()
 
 
@@ -108,7 +107,7 @@ class LeaseTest(LockctlTest):
         return waiter
 
     def shell(self, line, **options):
-        environment = {**os.environ, "LOCKD_ENDPOINTS": ",".join(self.cluster.endpoints), "RUNNER_TEMP": ".",
+        environment = {**os.environ, "LOCKD_ENDPOINTS": ",".join(self.cluster.endpoints),
                        "PATH": f"{BIN}:{os.environ['PATH']}"}
         return self.enterContext(subprocess.Popen(["bash", "-ec", line], cwd=self.cluster.folder, env=environment, **options))
 
@@ -470,15 +469,6 @@ class LeaseTest(LockctlTest):
         self.assertEqual(self.read("get", "deploy/eu")["status"], "held")
         first.stdin.close()
         self.assertEqual(first.wait(TIMEOUT), 0)
-        self.assert_nothing_left()
-
-    def test_the_steps_of_the_ci_recipe(self):
-        self.use()
-        steps = re.findall(r"run: (?:>-\n)?((?:.*\n)(?: {10}.*\n)*)", RECIPES.split("```yaml")[1].split("```")[0])
-        self.assertEqual(len(steps), 5)
-        make = 'make() { test "$2" != TOKEN= && lockctl get deploy/production | grep "${2#TOKEN=}"; }; '
-        for step in steps:
-            self.assertEqual(self.shell(make + " ".join(step.split()), stdout=subprocess.DEVNULL).wait(TIMEOUT), 0, step)
         self.assert_nothing_left()
 
 

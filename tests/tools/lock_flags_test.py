@@ -237,7 +237,7 @@ class LockFlagsTest(LockctlTest):
 
     def test_the_sample_units_are_valid_and_stop_cleanly(self) -> None:
         for file in (EXAMPLES / "lockctl-lock.service", EXAMPLES / "lockctl-elect.service"):
-            text = file.read_text().replace("\\\n", " ").replace("/usr/bin/lockctl", str(BIN / "lockctl"))
+            text = file.read_text().replace("\\\n", " ").replace("ExecStart=lockctl", f"ExecStart={BIN}/lockctl")
             unit = configparser.ConfigParser(interpolation=None)
             unit.read_string(text)
             self.assertEqual(unit["Service"]["KillMode"], "mixed")

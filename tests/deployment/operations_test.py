@@ -1,40 +1,36 @@
-"""Follows the operators' pages, and runs each of their command blocks as it is written, with TLS and a policy. Needs root.
+"""Follows the operators' pages, and runs each of their command blocks as it is written, with TLS and a policy.
 
 The main path comes first. There, the operator does only what the pages say, starts from the shipped samples, and every step
-is counted. The remaining blocks follow on the same cluster. The test fails if a page has a block that it has not run, except
-for those that need Docker, Kubernetes or a package build.
+is counted. The remaining blocks follow on the same cluster. The test fails if a page has a block that it has not run.
 """
 import collections
 import json
 import re
-import textwrap
+import shlex
+import shutil
 import time
-import unittest
 import urllib.parse
 import urllib.request
 from pathlib import Path
 
-from machines import Machine, enter_namespaces
-from nodes import TIMEOUT, eventually
+from hosts import TIMEOUT
+from packaged import DOCS, HostsTest, add_drop_in, block_with, main, read_blocks, write_program
 
-PAGES = Path(__file__).resolve().parents[2] / "docs/operations"
-REFERENCE_PAGES = [PAGES.parent / f"reference/{name}.md" for name in ("containers", "older-upgrades", "operations")]
-NEEDS_OTHER_TOOLS = re.compile(r"\b(docker|kubectl|cpack)\b|svc\.cluster\.local")
+PAGES = DOCS / "operations"
+REFERENCE_PAGES = [DOCS / f"reference/{name}.md" for name in ("older-upgrades", "operations")]
+WORKSTATION = "10.0.0.10"
 # Each command line and each edit of a file counts once for every machine that it concerns.
-STEPS_MAX = {"set_up": 18, "set_policy": 2, "monitor": 3, "back_up_daily": 5, "renew": 5, "lose_a_node": 5, "restore": 11}
+STEPS_MAX = {"set_up": 18, "set_policy": 2, "set_up_job_hosts": 11, "start_jobs": 6, "monitor": 3, "back_up_daily": 5,
+             "renew": 7, "lose_a_node": 5, "restore": 13}
 # These depend on the load of the machine that runs the test.
 LOAD_ALERTS = "LockdSlowDisk|LockdDiskTooSlowToLead|LockdFailoverSlow|LockdManyElections"
 
 
-def read_blocks(page):
-    """Returns the language and text of each block. The text of a transcript is its commands."""
-    blocks = []
-    for _, language, text in re.findall(r"(?ms)^( *)```(\w*)\n(.*?)^\1```$", page.read_text()):
-        text = textwrap.dedent(text)
-        if language == "console":
-            language, text = "sh", "".join(line[2:] for line in text.splitlines(True) if line.startswith("$ "))
-        blocks.append((language, text))
-    return blocks
+def eventually(is_so):
+    deadline = time.monotonic() + TIMEOUT
+    while not (result := is_so()) and time.monotonic() < deadline:
+        time.sleep(0.5)
+    return result
 
 
 def count_commands(script):
@@ -51,8 +47,7 @@ def count_commands(script):
 
 def query(expression):
     """Returns the labels of the series that Prometheus has for an expression, or None while it starts."""
-    time.sleep(0.5)  # callers poll
-    url = "http://127.0.0.1:9090/api/v1/query?" + urllib.parse.urlencode({"query": expression})
+    url = f"http://{WORKSTATION}:9090/api/v1/query?" + urllib.parse.urlencode({"query": expression})
     try:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=TIMEOUT) as response:
             return [series["metric"] for series in json.load(response)["data"]["result"]]
@@ -60,23 +55,25 @@ def query(expression):
         return None
 
 
-class Operator(unittest.TestCase):
+class Operator(HostsTest):
     def setUp(self):
-        self.blocks = {page.stem: read_blocks(page) for page in [*PAGES.glob("*.md"), *REFERENCE_PAGES]
-                       if page.stem != "several-clusters"}  # tests/e2e/move_prefix_test.py follows that page.
-        self.not_run = {text for blocks in self.blocks.values() for language, text in blocks
-                        if language == "sh" and not NEEDS_OTHER_TOOLS.search(text)}
-        self.desk = Machine(self, "the workstation")
-        self.nodes = {number: Machine(self, f"10.0.0.{number}") for number in (1, 2, 3, 4)}
+        self.pages = {page.stem: page for page in [*PAGES.glob("*.md"), *REFERENCE_PAGES]
+                      if page.stem != "several-clusters"}  # tests/e2e/move_prefix_test.py follows that page.
+        self.not_run = {text for page in self.pages.values() for language, text in read_blocks(page) if language == "sh"}
+        self.desk = self.host("workstation", WORKSTATION, has_package_lists=True)
+        self.nodes = {number: self.host(f"node-{number}", f"10.0.0.{number}") for number in (1, 2, 3, 4)}
         self.members = [self.nodes[number] for number in (1, 2, 3)]
+        self.job_hosts = [self.host("host-a", "10.0.0.21"), self.host("host-b", "10.0.0.22")]
+        key = self.desk.run("ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519; cat .ssh/id_ed25519.pub")
+        self.desk.path(".ssh/config").write_text("StrictHostKeyChecking accept-new\n")
+        for host in (*self.nodes.values(), *self.job_hosts):
+            host.run(f"mkdir -p .ssh; echo '{key}' >.ssh/authorized_keys")
         self.steps = 0
 
     def block(self, page, part):
-        """Returns the shortest block of the page that contains `part`."""
-        found = sorted((text for _, text in self.blocks[page] if part in text), key=len)
-        self.assertTrue(found, f"{page}.md has no block with {part!r}")
-        self.not_run.discard(found[0])
-        return found[0]
+        text = block_with(self.pages.get(page, DOCS / f"{page}.md"), part)
+        self.not_run.discard(text)
+        return text
 
     def type(self, script, machine=None):
         self.steps += count_commands(script)
@@ -103,9 +100,7 @@ class Operator(unittest.TestCase):
         self.save(machine, name, re.sub(rf"(?m)^{delete} =.*\n", "", text) if delete else text)
 
     def wait_for(self, script, machine=None):
-        machine = machine or self.desk
-        if not eventually(lambda: machine.attempt(script)[0] == 0 or time.sleep(0.2)):
-            machine.run(script)
+        return (machine or self.desk).wait_for(script)
 
     def wait_for_voters(self, count):
         self.wait_for(f"lockctl health | grep '{count} of {count} voters'")
@@ -113,11 +108,11 @@ class Operator(unittest.TestCase):
     def leader(self):
         status = json.loads(self.desk.run("lockctl status --json 2>/dev/null || true"))
         address = next(node["client_address"] for node in status if node.get("role") == "leader")
-        return next(machine for machine in self.members if address.startswith(machine.name + ":"))
+        return next(machine for machine in self.members if address.startswith(machine.address + ":"))
 
     def hold(self, name, who, ttl="15s"):
         """Starts a client that holds a lock until it loses it. Returns the lock."""
-        self.desk.run(f"lockctl lock {name} --certificate tls/{who}.crt --key tls/{who}.key --ttl {ttl} --grace 0s -- sleep 600 &"
+        self.desk.run(f"lockctl lock {name} --certificate tls/{who}.crt --key tls/{who}.key --ttl {ttl} --grace 0s -- sleep 3600 &"
                       f"echo $! >{Path(name).name}.pid")
         self.wait_for(f"lockctl get {name} | grep -w held")
         return self.lock(name)
@@ -128,6 +123,18 @@ class Operator(unittest.TestCase):
     def take_token(self, name="hello"):
         return int(self.desk.run(f"lockctl lock {name} --try -- sh -c 'echo $LOCKD_TOKEN'"))
 
+    def on_job_hosts(self, script):
+        return [line for host in self.job_hosts for line in host.run(script).splitlines()]
+
+    def expect_elections(self, count):
+        """Checks that the elected service has started this often, and that only its last instance runs and holds the lock."""
+        started = "cat ~jobs/elected"
+        eventually(lambda: len(self.on_job_hosts(started)) >= count)
+        tokens = sorted(self.on_job_hosts(started), key=int)
+        self.assertEqual(len(tokens), count, self.on_job_hosts("journalctl -u lockctl-elect"))
+        self.assertEqual(self.lock("jobs/scheduler")["token"], tokens[-1])
+        self.assertEqual(len(self.on_job_hosts("pgrep -u jobs -x scheduler || true")), 1)
+
     def expect_no_alert(self):
         """Waits until Prometheus has evaluated all rules for three healthy nodes, and no alert is even pending."""
         alerts = f'ALERTS{{alertname!~"{LOAD_ALERTS}"}}'
@@ -136,18 +143,24 @@ class Operator(unittest.TestCase):
                  "sum(prometheus_rule_evaluation_failures_total) == 0")
         self.assertTrue(eventually(lambda: query(f"({ready}) unless on () {alerts}")), (query(alerts), query("up == 1")))
 
+    def follow(self, step):
+        start = time.monotonic()
+        step()
+        print(f"{step.__name__}: {time.monotonic() - start:.0f} s", flush=True)
+
     def test_all_pages(self):
         steps = collections.Counter()
         for name in STEPS_MAX:
             self.steps = 0
-            getattr(self, name)()
+            self.follow(getattr(self, name))
             steps[name] = self.steps
         print(f"the main path takes {steps.total()} steps: {dict(steps)}")
         self.assertLessEqual(steps, collections.Counter(STEPS_MAX))
         self.desk.run("systemctl stop prometheus")
         for step in (self.try_on_one_machine, self.change_policy, self.look_around, self.free_a_lock, self.back_up, self.revoke,
-                     self.recover_from_lockout, self.upgrade, self.replace_a_node, self.replace_the_ca, self.salvage):
-            step()
+                     self.run_the_ci_recipe, self.run_the_lease_recipe, self.recover_from_lockout, self.upgrade,
+                     self.replace_a_node, self.hand_over_the_service, self.replace_the_ca, self.salvage):
+            self.follow(step)
         self.assertFalse(self.not_run, "the test does not run these blocks")
 
     # ---- The main path
@@ -172,6 +185,38 @@ class Operator(unittest.TestCase):
         self.paste("security", "policy set")
         self.token = self.hold("kept", "admin", "10m")["token"]
 
+    def set_up_job_hosts(self):
+        for host in self.job_hosts:
+            self.paste("deployment", "apt install ./lockd", host)
+        self.paste("deployment", "--clients jobs")
+        for host in self.job_hosts:
+            self.save(host, "/etc/lockd/jobs.env", self.block("deployment", "/etc/lockd/jobs/jobs.key"))
+            self.assertIn("it works", self.paste("deployment", "jobs/hello", host))
+        self.assertEqual(host.attempt(self.block("deployment", "jobs/hello").replace("jobs/hello", "billing/1"))[0], 4)
+        self.assertIn("Permission denied", host.attempt("runuser -u nobody cat /etc/lockd/jobs/jobs.key")[1])
+
+    def start_jobs(self):
+        """Only the schedules differ from the samples: the timer also fires at once, and cron fires every minute."""
+        for host in self.job_hosts:
+            write_program(host, "/usr/local/bin/scheduler", "echo $LOCKD_TOKEN >>~/elected; sleep 3600")
+            write_program(host, "/usr/local/bin/report", "echo timer >>~/reports")
+            write_program(host, host.run("printf %s ~jobs/report.sh"), "echo cron >>~/reports")
+            host.run("runuser -u jobs touch ~jobs/elected ~jobs/reports")
+            add_drop_in(host, "lockctl-lock.timer", "[Timer]\nOnActiveSec=1ms\nAccuracySec=1ms\n")
+            self.paste("lockctl", "lockctl-elect.service", host)
+            host.path("crontab").write_text(self.block("scheduled-jobs", "0 5 * * *").replace("0 5 *", "* * *"))
+            self.type("crontab -u jobs crontab", host)
+        self.expect_elections(1)
+        for host in self.job_hosts:
+            host.wait_for("journalctl -u lockctl-lock | grep Finished")
+
+    def expect_one_run_of_each_job(self):
+        for host in self.job_hosts:
+            host.wait_for("journalctl -t CRON | grep 'session closed for user jobs'")
+        self.wait_for("lockctl jobs jobs/daily-report --within 1h; lockctl jobs jobs/nightly-report --within 1h")
+        self.on_job_hosts("crontab -u jobs -r")
+        self.assertCountEqual(self.on_job_hosts("cat ~jobs/reports"), ["cron", "timer"])
+
     def monitor(self):
         self.paste("monitoring", "apt install prometheus")
         text = self.desk.path("/etc/prometheus/prometheus.yml").read_text()
@@ -186,7 +231,8 @@ class Operator(unittest.TestCase):
     def back_up_daily(self):
         self.edit(self.desk, "/etc/lockd/backup.conf", self.block("backups", "LOCKD_ENDPOINTS="))
         self.paste("backups", "lockd-backup.timer")
-        self.assertIn("restored, 1 of 1 locks", self.paste("backups", "lockd-restore-drill"))
+        self.assertRegex(self.paste("backups", "lockd-restore-drill"), r"restored, ([2-9]) of \1 locks")
+        self.desk.run("systemctl is-active lockd-backup.timer")
         self.expect_no_alert()
         self.assertTrue(query("max(lockd_last_backup_timestamp_seconds) > time() - 600"))
 
@@ -196,14 +242,19 @@ class Operator(unittest.TestCase):
             self.wait_for("journalctl -u lockd | grep 'new connections use the certificate'", node)
             self.assertEqual(node.path("/etc/lockd/node.key").stat().st_mode & 0o077, 0)
         self.desk.run("cmp tls/backup.crt /etc/lockd/backup.crt; lockctl health --strict")
+        for host in self.job_hosts:
+            self.assertEqual(host.path("/etc/lockd/jobs/jobs.crt").read_text(), self.desk.path("tls/jobs.crt").read_text())
 
     def lose_a_node(self):
         node = self.nodes[3]
         self.wait_for("lockctl transfer-leadership 3")  # A busy machine can miss the time limit of one attempt.
-        node.run("kill -KILL $(cat /var/log/units/lockd.pid); rm -r /var/lib/lockd/node/wal")
+        node.cut_power()
+        shutil.rmtree(node.root / "var/lib/lockd/node/wal")
+        node.boot()
+        node.wait_for("systemctl is-failed lockd")
         for state in ("pending", "firing"):
             down = f'ALERTS{{alertname="LockdNodeDown", alertstate="{state}", instance="10.0.0.3:7422"}}'
-            self.assertTrue(eventually(lambda: query(down)) or eventually(lambda: query(down)), query("ALERTS"))
+            self.assertTrue(eventually(lambda: query(down)), query("ALERTS"))
         self.assertEqual(query('ALERTS{severity="critical", alertstate="firing"}'), [])
         self.assertIn("--node-id 4", self.paste("members", "--peer 10.0.0.3"))
         self.edit(node, "/etc/lockd/lockd.conf", self.block("members", "node-4"), delete="peers")
@@ -212,6 +263,8 @@ class Operator(unittest.TestCase):
         self.assertRegex(self.type(self.inline("members", "lockctl member list")), r"(?m)^4 .*voter")
         self.expect_no_alert()
         self.assertEqual(self.lock("kept")["token"], self.token, "a client lost its lock on the way")
+        self.expect_elections(1)
+        self.expect_one_run_of_each_job()
         self.desk.run("systemctl start lockd-backup")  # as the timer does
 
     def restore(self):
@@ -224,8 +277,12 @@ class Operator(unittest.TestCase):
             self.paste("backups", "enable --now lockd\n", node)
         self.wait_for_voters(3)
         self.assertNotEqual(self.lock("kept")["status"], "free")
+        for host in self.job_hosts:
+            self.type("systemctl restart lockctl-elect", host)
         self.type(re.search(r"lockctl unlock .*", report)[0])
         self.assertGreater(self.take_token("kept"), last)
+        self.expect_elections(2)
+        self.assertGreater(int(self.lock("jobs/scheduler")["token"]), last)
         self.assertIn("billing-*", self.desk.run("lockctl policy get"))
         self.desk.run("systemctl start lockd-backup")
         self.expect_no_alert()
@@ -233,9 +290,8 @@ class Operator(unittest.TestCase):
     # ---- The other blocks
 
     def try_on_one_machine(self):
-        laptop = Machine(self, "a laptop")
-        for machine in (laptop, self.nodes[4]):
-            self.paste("deployment", "apt install ./lockd", machine)
+        laptop = self.nodes[4]  # It joins the cluster only later.
+        self.paste("deployment", "apt install ./lockd", laptop)
         stop = "kill $(jobs -p); wait"
         laptop.run(self.block("operations", "for n in 1 2 3") +
                    f"until lockctl health --endpoints 127.0.0.1:7510; do sleep 0.1; done; {stop}")
@@ -305,6 +361,35 @@ class Operator(unittest.TestCase):
         self.assertIn("revoked", self.desk.attempt(with_stolen)[1])
         self.desk.run("lockctl get billing/1 --certificate tls/billing-1.crt --key tls/billing-1.key")
 
+    def run_the_ci_recipe(self):
+        """As on GitHub's runner, each step has its own shell, with the variables that earlier steps wrote to GITHUB_ENV."""
+        host = self.job_hosts[0]
+        steps = re.findall(r"run: (?:>-\n)?(.*\n(?: {10}.*\n)*)", self.block("recipes", "runs-on"))
+        self.assertEqual(len(steps), 6)
+        write_program(host, "/usr/local/bin/make", 'test "$2" != TOKEN= && lockctl get jobs/deploy | grep "${2#TOKEN=}"')
+        host.run("useradd --create-home --groups jobs runner; runuser -u runner touch ~runner/env")
+        for step in steps:
+            host.run("runuser -u runner -- env RUNNER_TEMP=~runner GITHUB_ENV=~runner/env GITHUB_RUN_ID=1 "
+                     f"$(cat ~runner/env) bash -ec {shlex.quote(' '.join(step.split()))}")
+        self.assertEqual(self.lock("jobs/deploy")["status"], "free")
+
+    def run_the_lease_recipe(self):
+        host = self.job_hosts[0]
+        host.path("/etc/systemd/system/reindex.service").write_text(self.block("recipes", "ExecStartPre"))
+        write_program(host, "/usr/local/bin/fetch-documents", "lockctl get jobs/search-index --json >~/seen")
+        write_program(host, "/usr/local/bin/build-index", "touch ~/building; exit $(cat ~/status)")
+        host.run("mkfifo ~jobs/status")
+        for status, is_revoked, result in ((0, False, "success"), (1, False, "exit-code"), (0, True, "exit-code")):
+            host.run("systemctl start --no-block reindex")
+            host.wait_for("rm ~jobs/building")
+            self.assertIn('"status":"held"', host.run("cat ~jobs/seen"))
+            if is_revoked:
+                self.desk.run("lockctl unlock jobs/search-index")
+            host.run(f"echo {status} >~jobs/status")
+            host.wait_for("systemctl is-active reindex | grep -xE 'inactive|failed'")
+            self.assertEqual(host.run("systemctl show -P Result reindex").strip(), result)
+            self.assertEqual(self.lock("jobs/search-index")["status"], "free")
+
     def recover_from_lockout(self):
         self.nodes[2].path("rescue.toml").write_text(self.desk.path("policy.toml").read_text() +
                                                      '[[rule]]\nwho = ["rescuer"]\nmay = ["policy"]\n')
@@ -313,11 +398,14 @@ class Operator(unittest.TestCase):
         self.nodes[2].run("sed -i /policy-override/d /etc/lockd/lockd.conf")
 
     def upgrade(self):
-        for node in self.members:
+        """There is no newer package, so apt is configured to install the same version again."""
+        for host in (*self.members, *self.job_hosts):
             self.wait_for_voters(3)
-            self.paste("upgrades", "apt install", node)
-        self.wait_for_voters(3)
+            host.path("/etc/apt/apt.conf.d/reinstall").write_text('APT::Get::ReInstall "true";\n')
+            page = "upgrades" if host in self.members else "deployment"
+            self.assertRegex(self.paste(page, "apt install", host), "Unpacking lockd .* over")
         self.wait_for(self.block("upgrades", "raise-feature-level"))
+        self.expect_elections(2)
 
     def replace_a_node(self):
         """The main path has used the id 4, so the ids are one higher than on the page."""
@@ -328,10 +416,21 @@ class Operator(unittest.TestCase):
         self.nodes[4].run("systemctl enable --now lockd")
         self.wait_for_voters(4)
         self.desk.run(self.block("members", "member remove 3").replace("3", "4"))
-        self.nodes[3].run("systemctl disable --now lockd")
+        self.nodes[3].wait_for("systemctl is-failed lockd; systemctl show -P ExecMainStatus lockd | grep -x 17")
+        self.nodes[3].run(self.inline("members", "systemctl disable lockd"))
         self.members[2] = self.nodes[4]
         self.desk.run("export LOCKD_ENDPOINTS=10.0.0.1:7420,10.0.0.2:7420,10.0.0.4:7420")
         self.wait_for_voters(3)
+        self.expect_elections(2)
+
+    def hand_over_the_service(self):
+        active, standby = sorted(self.job_hosts, key=lambda host: host.attempt("pgrep -x scheduler")[0])
+        stop = "systemctl stop lockctl-elect; systemctl show -P Result lockctl-elect"
+        self.assertEqual(active.run(stop), "success\n")
+        self.expect_elections(3)
+        self.assertEqual(self.lock("jobs/scheduler")["holders"][0]["value"], standby.name)
+        self.assertEqual(standby.run(stop), "success\n")
+        self.assertEqual(self.lock("jobs/scheduler")["status"], "free")
 
     def replace_the_ca(self):
         self.desk.run(self.block("operations", "both.crt").replace("10.0.0.3", "10.0.0.3,10.0.0.4"))
@@ -344,7 +443,7 @@ class Operator(unittest.TestCase):
         self.wait_for_voters(3)
         self.wait_for("lockctl lock hello -- true")
         self.assertEqual(self.lock("kept")["token"], self.token, "a client lost its lock on the way")
-        self.assertIn("sleep 600", self.desk.run("cat /proc/[0-9]*/cmdline 2>/dev/null | tr '\\0' ' '"))
+        self.desk.run("kill -0 $(cat kept.pid); pgrep -fx 'sleep 3600'")
 
     def salvage(self):
         for node in self.members:
@@ -361,5 +460,4 @@ class Operator(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    enter_namespaces()
-    unittest.main()
+    main()
