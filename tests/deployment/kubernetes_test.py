@@ -49,8 +49,8 @@ class Operator:
         self.host.path(name).write_text(text)
 
     def lockctl(self, words):
-        self.host.wait_for(f"{LOCKCTL} {words} --json >reply")
-        return json.loads(self.host.path("reply").read_text())
+        self.host.wait_for(f"{LOCKCTL} {words} --json >/tmp/reply")
+        return json.loads(self.host.path("/tmp/reply").read_text())
 
     def get(self, what):
         return json.loads(self.host.run(f"kubectl get {what} -o json"))
