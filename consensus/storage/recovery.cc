@@ -1,7 +1,6 @@
 #include "consensus/storage/recovery.h"
 
 #include <algorithm>
-#include <iterator>
 #include <memory>
 #include <utility>
 
@@ -58,10 +57,18 @@ struct OpenSegment {
 
 class Recoverer {
  public:
-  Recoverer(FileSystem* file_system, std::string directory, RecoveryMode mode)
-      : file_system_(file_system), directory_(std::move(directory)), mode_(mode) {}
+  // The segments in `ignored` count as missing.
+  Recoverer(FileSystem* file_system, std::string directory, RecoveryMode mode,
+            std::vector<uint64_t> ignored)
+      : file_system_(file_system),
+        directory_(std::move(directory)),
+        mode_(mode),
+        ignored_(std::move(ignored)) {}
 
   absl::StatusOr<std::optional<Recovery>> Run();
+  // Returns the segment at which Run failed, if it is older than the newest. Otherwise returns 0.
+  [[nodiscard]] uint64_t failed_older_life() const { return examined_ < newest_ ? examined_ : 0; }
+  [[nodiscard]] bool has_replayed() const { return has_replayed_; }
 
  private:
   absl::Status ListFiles();
@@ -70,7 +77,6 @@ class Recoverer {
   absl::Status FindChain();
   absl::Status CheckHead(const OpenSegment& segment) const;
   absl::Status Replay();
-  bool ReplayWithoutFormat2();
   absl::Status ReplaySegment(size_t position);
   bool NextBatch(const OpenSegment& segment, WalReader* reader);
   void NoteBroken(const OpenSegment& segment, const std::optional<BrokenCopy>& copy);
@@ -85,6 +91,10 @@ class Recoverer {
   FileSystem* const file_system_;
   const std::string directory_;
   const RecoveryMode mode_;
+  const std::vector<uint64_t> ignored_;
+  uint64_t examined_ = 0;  // the life that was last opened, checked or replayed
+  uint64_t newest_ = 0;    // the newest life in use, once it is known
+  bool has_replayed_ = false;
   std::vector<uint64_t> lives_;     // ascending, of all files with a segment's name
   std::vector<OpenSegment> chain_;  // newest first while it is found, then oldest first
   std::string chain_broken_by_;     // why there is nothing older; empty: the log begins here
@@ -101,7 +111,11 @@ absl::Status Recoverer::ListFiles() {
   }
   for (const std::string& name : *names) {
     if (std::optional<uint64_t> life = ParseSegmentName(name)) {
-      lives_.push_back(*life);
+      if (std::ranges::count(ignored_, *life) == 0) {
+        lives_.push_back(*life);
+      } else {
+        result_.spare.push_back({.life = *life, .bytes = 0});  // so it is removed, not recycled
+      }
       result_.life_max = std::max(result_.life_max, *life);
     }
   }
@@ -114,7 +128,7 @@ absl::Status Recoverer::ListFiles() {
 // and the next one takes no second write before that is synced.
 absl::StatusOr<OpenSegment> Recoverer::OpenLife(uint64_t life, bool settle) {
   OpenSegment segment;
-  segment.life = life;
+  segment.life = examined_ = life;
   segment.path = JoinPath(directory_, SegmentName(life));
   absl::StatusOr<std::unique_ptr<File>> file = file_system_->Open(
       segment.path, mode_ == RecoveryMode::kOwner ? FileSystem::OpenMode::kReadWrite
@@ -154,6 +168,7 @@ absl::Status Recoverer::FindNewest() {
                        segment->reading.version > 3 ? ", or a newer one" : ""));
     }
     if (segment->is_begun()) {
+      newest_ = segment->life;
       chain_.push_back(*std::move(segment));
       return absl::OkStatus();
     }
@@ -186,6 +201,7 @@ absl::Status Recoverer::FindChain() {
   }
   std::reverse(chain_.begin(), chain_.end());
   for (const OpenSegment& segment : chain_) {
+    examined_ = segment.life;
     if (absl::Status status = CheckHead(segment); !status.ok()) return status;
     result_.in_use.push_back({.life = segment.life,
                               .bytes = segment.reading.head.segment_bytes,
@@ -229,27 +245,10 @@ absl::Status Recoverer::Replay() {
   result_.hard_state = oldest.hard_state;
   result_.identity = oldest.identity;
   for (size_t i = 0; i < chain_.size(); ++i) {
+    examined_ = chain_[i].life;
     if (absl::Status status = ReplaySegment(i); !status.ok()) return status;
   }
   return absl::OkStatus();
-}
-
-// Segments of format 2 stay in the chain until they are recycled, which can be long after the log
-// last needed them, and one damaged block breaks their replay. Returns true if the segments of
-// format 3 hold the whole log. The others are then spares.
-bool Recoverer::ReplayWithoutFormat2() {
-  std::vector<SegmentFile>& in_use = result_.in_use;
-  const auto kept = std::find_if(in_use.begin(), in_use.end(),
-                                 [](const SegmentFile& s) { return s.format == WalFormat::k3; });
-  if (kept == in_use.begin() || kept == in_use.end()) return false;
-  // The newest of them is recycled first, which takes them all out of the chain.
-  result_.spare.insert(result_.spare.begin(), std::make_reverse_iterator(kept), in_use.rend());
-  chain_.erase(chain_.begin(), chain_.begin() + (kept - in_use.begin()));
-  in_use.erase(in_use.begin(), kept);
-  result_.mends.clear();
-  result_.configurations.clear();
-  result_.seal_missing = false;
-  return Replay().ok() && CheckWhole().ok();
 }
 
 absl::Status Recoverer::ReplaySegment(size_t position) {
@@ -369,6 +368,7 @@ absl::Status Recoverer::CheckSealedInto(const OpenSegment& segment, const Segmen
   result_.seal_missing = true;
   if (NextBatch(segment, reader) && reader->records().front().kind == RecordKind::kSeal) {
     if (reader->records().front().value != next.life) {
+      examined_ = next.life;  // The seal is valid, so the other segment is wrong.
       return Damaged(segment.path, position.offset,
                      absl::StrCat("sealed into segment ", reader->records().front().value,
                                   ", but continued by segment ", next.life));
@@ -424,9 +424,8 @@ absl::StatusOr<std::optional<Recovery>> Recoverer::Run() {
   if (lives_.empty()) return std::nullopt;
   if (absl::Status status = FindNewest(); !status.ok()) return status;
   if (absl::Status status = FindChain(); !status.ok()) return status;
-  if (absl::Status status = Replay(); !status.ok()) {
-    if (FailureOf(status) != Failure::kDamaged || !ReplayWithoutFormat2()) return status;
-  }
+  if (absl::Status status = Replay(); !status.ok()) return status;
+  has_replayed_ = true;
   if (absl::Status status = CheckWhole(); !status.ok()) return status;
   result_.head = chain_.back().reading.head;
   return std::move(result_);
@@ -450,7 +449,20 @@ std::optional<uint64_t> ParsePreparingName(absl::string_view name) {
 absl::StatusOr<std::optional<Recovery>> RecoverLog(FileSystem* file_system,
                                                    const std::string& directory,
                                                    RecoveryMode mode) {
-  return Recoverer(file_system, directory, mode).Run();
+  // Retired segments stay in the chain until they are recycled, and only a replay shows which ones
+  // the log needs. So damage in an older segment counts only if the log is incomplete without it.
+  std::vector<uint64_t> ignored;
+  absl::Status failure;
+  for (;;) {
+    Recoverer recoverer(file_system, directory, mode, ignored);
+    absl::StatusOr<std::optional<Recovery>> recovery = recoverer.Run();
+    if (recovery.ok()) return recovery;
+    if (recoverer.has_replayed() && !ignored.empty()) return failure;
+    const uint64_t life = recoverer.failed_older_life();
+    if (life == 0 || FailureOf(recovery.status()) != Failure::kDamaged) return recovery;
+    failure = recovery.status();
+    ignored.push_back(life);
+  }
 }
 
 }  // namespace lockd::storage

@@ -140,6 +140,11 @@ std::vector<std::string> RepairNotes(const std::string& directory, const Recover
                      "; it was damaged on the disk, or a crash interrupted its write"));
     first = next;
   }
+  for (const SegmentFile& spare : recovery.spare) {
+    if (spare.bytes > 0) continue;
+    notes.push_back(absl::StrCat("removing ", JoinPath(directory, SegmentName(spare.life)),
+                                 ", which is damaged but no longer needed; check the disk"));
+  }
   if (recovery.tail_was_torn) {
     LOCKD_REACH(kTornTailCut);
     notes.push_back(absl::StrCat("discarded an incomplete write from the last shutdown or crash: ",

@@ -422,6 +422,46 @@ TEST_F(LogDamageTest, AReadErrorDuringRecoveryIsRefused) {
   }
 }
 
+TEST_F(LogDamageTest, DamageToAnOlderSegmentCountsOnlyIfTheLogNeedsIt) {
+  using Damage = MemFileSystem::BlockDamage;
+  OpenInFormat3(3);
+  for (uint64_t i = 1; i <= 14; ++i) {
+    Append(i, i, 1);
+    Prepare();
+  }
+  Write({.base = MakeBase(8, 1)});
+  const Recovery log = Inspect();
+  const uint64_t needed = log.index.oldest_life().value();
+  ASSERT_LT(log.in_use[2].life, needed);
+  ASSERT_LT(needed, log.end.life);
+  const auto check = [&](uint64_t life, const auto& damage) {
+    const auto disk = disk_.CrashClone(MemFileSystem::Unsynced::kLost, nullptr);
+    damage(*disk);
+    absl::StatusOr<OpenedLog> opened = LogStore::Open(disk.get(), options_);
+    if (life >= needed) {
+      EXPECT_EQ(ExitStatusOf(opened.status()), 14);
+      EXPECT_EQ(opened.status().message().find(Path(life)), 0u) << opened.status();
+      return;
+    }
+    ASSERT_TRUE(opened.ok()) << opened.status();
+    EXPECT_EQ(LogModel::Of(&*opened), model_);
+    ASSERT_EQ(opened->notes.size(), 1u);
+    EXPECT_TRUE(opened->notes[0].starts_with("removing " + Path(life)));
+    RunFileJobs(disk.get(), opened->store.get());
+    EXPECT_FALSE(disk->Open(Path(life), FileSystem::OpenMode::kRead).ok());
+    EXPECT_EQ(disk->UnreadableSectors(kWal), 0u);
+  };
+  for (uint64_t life = log.in_use[1].life; life < log.end.life; ++life) {
+    SCOPED_TRACE(life);
+    check(life, [&](MemFileSystem& disk) { disk.Truncate(Path(life), 3 * kDiskBlockBytes); });
+    for (const Damage damage : {Damage::kZeroed, Damage::kGarbled, Damage::kUnreadable}) {
+      check(life, [&](MemFileSystem& disk) {
+        for (const uint64_t block : {2u, 3u}) disk.DamageBlock(Path(life), block, damage);
+      });
+    }
+  }
+}
+
 TEST_F(LogDamageTest, ALogOfAnotherFormatIsRefusedAsUnusable) {
   BuildLog();
   for (const uint32_t version : {1u, 4u}) {
