@@ -5,7 +5,10 @@
 #include <ctime>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
 #include "protocol/base/text.h"
 #include "protocol/limits.h"
 
@@ -26,6 +29,14 @@ std::string PeriodKey(std::chrono::milliseconds start) {
   const int64_t rest = start.count() % 1000;
   if (rest != 0) absl::StrAppend(&key, ".", absl::Dec(rest, absl::kZeroPad3));
   return key + "Z";
+}
+
+bool LooksLikeInterval(absl::string_view key) {
+  for (const absl::string_view word : {"hourly", "daily", "nightly", "weekly", "monthly"}) {
+    if (absl::StripPrefix(key, "@") == word) return true;
+  }
+  // Durations have no unit for weeks.
+  return key != "0" && ParseDurationMs(absl::StrReplaceAll(key, {{"w", "d"}})).ok();
 }
 
 }  // namespace
@@ -73,6 +84,24 @@ std::string Period::WhyTooLate() const {
   return absl::StrCat("the job did not run, because the marker ", EscapeName(marker),
                       " may have expired during the wait; keep it for longer than ",
                       FormatDurationMs(keep.count()));
+}
+
+std::string Period::DoubtOfKey() const {
+  const std::string subject = absl::StrCat("period key \"", EscapeName(key), "\" ");
+  const bool is_unexpanded = key.find_first_of("$`%") != std::string::npos;
+  if (is_unexpanded || LooksLikeInterval(key)) {
+    return absl::StrCat(subject, "looks like an ",
+                        is_unexpanded ? "unexpanded variable or format" : "interval",
+                        "; the job runs only once for each key, so the key must change with each "
+                        "period, such as the date");
+  }
+  for (const absl::string_view part : {"/done/", "/failed/"}) {
+    if (absl::StrContains("/" + key, part)) {
+      return absl::StrCat(subject, "has the part ", part.substr(1),
+                          ", so lockctl jobs will show it under another job");
+    }
+  }
+  return "";
 }
 
 }  // namespace lockd::internal

@@ -162,6 +162,9 @@ PeriodResult RunOncePerPeriod(BlockingClient& client, const std::string& name,
       internal::NewSource(client, options.session), LockRequest::For(name, acquire),
       {.trusts_endpoints = true, .confirms_revocation_at_release = true}, stop);
   if (!turn.session) return PeriodNotStarted(turn.ToStatus());
+  if (const std::string doubt = period->DoubtOfKey(); !doubt.empty()) {
+    internal::Internals::OwnerOf(turn.session)->core()->loop().warnings->WarnUnlessQuiet(doubt);
+  }
   const BlockingSession session = internal::Internals::Blocking(turn.session);
   PeriodResult result = RunIfDue(session, turn.acquired, *period, job, may_wait);
   const bool has_run = result.status == PeriodStatus::kRan ||

@@ -36,6 +36,18 @@ class OnceTest(LockctlTest):
             job.expect("got").process.communicate(b"\n")
             job.exits(status).expect("may run again")
 
+    def test_a_doubtful_key_runs_with_a_warning(self):
+        def run(key):
+            return self.start("once", "job", "--period", key, "--keep=1h", *STEADY, "-c", "echo ran").exits(0)
+
+        for doubt, keys in {"an interval": ("24h", "1h30m", "1w", "@daily"), "unexpanded": ("$(date +%F)", "%F"),
+                            "another job": ("a/done/b", "failed/b")}.items():
+            for key in keys:
+                self.assertEqual(run(key).expect(doubt).out, "ran\n")
+        self.assertEqual(run("24h").expect("an interval").out, "")
+        for key in ("0", "20270101", "2027-01-01", "2027w01", "2027/01/done", "Monday"):
+            self.assertNotIn("warning", run(key).err)
+
     def failure_markers(self):
         return [lock["lock_id"] for lock in self.read("list") if "/failed" in lock["lock_id"]]
 

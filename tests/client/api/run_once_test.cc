@@ -47,6 +47,19 @@ TEST_P(Once, AJobThatIsDoneDoesNotRunAgainInItsPeriod) {
   EXPECT_EQ(runs_, 1);
 }
 
+TEST(PeriodKey, OneThatLooksLikeAnIntervalRunsWithAWarning) {
+  const LoopbackNode node;
+  ClientOptions options = At(node);
+  std::string warned;
+  options.quiet = false;
+  options.on_warning = [&](const std::string& text) { warned += text; };
+  BlockingClient client(options);
+  const PeriodResult result = RunOncePerPeriod(client, "report", {.period = "24h", .keep = 72h},
+                                               [](const auto&...) { return true; });
+  EXPECT_NE(warned.find("looks like an interval"), std::string::npos);
+  EXPECT_EQ(result.status, PeriodStatus::kRan);
+}
+
 TEST_P(Once, ItRunsAgainInTheNextPeriod) {
   EXPECT_EQ(Run(true, 100ms).status, RunOnceStatus::kDone);
   const absl::StatusOr<BlockingSession> session = client_.OpenSession();

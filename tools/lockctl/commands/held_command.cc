@@ -9,6 +9,7 @@
 #include "tools/cli/options.h"
 #include "tools/lockctl/commands/doubtful_names.h"
 #include "tools/lockctl/commands/shell_line.h"
+#include "tools/lockctl/lock/messages.h"
 
 namespace lockd::lockctl {
 namespace {
@@ -40,7 +41,11 @@ const char kHeldStatuses[] =
 
 int HeldCommand::Run(const Arguments& arguments) const {
   // With --json, scripts parse stderr.
-  if (!arguments.json) WarnOfDoubtfulName(names, runs_program());
+  if (!arguments.json) {
+    WarnOfDoubtfulName(names, runs_program());
+    const std::string doubt = lock.period ? lock.period->DoubtOfKey() : "";
+    if (!doubt.empty()) PrintMessage(absl::StrCat("warning: ", doubt, "; see also --every"));
+  }
   return RunLock(arguments, lock);
 }
 
