@@ -42,6 +42,8 @@ CLIENT = {(1, 1): {"instructions": 32_400, "malloc": 12.8, "clock_gettime": 14},
 # For one request on each side, with 128 connections that have one request in flight each. TLS adds none. The calls
 # of epoll_ctl are for loop iterations, so their share varies with the timing.
 REQUEST_SYSTEM_CALLS = {"sendto": 1.1, "recvfrom": 1.1, "epoll_ctl": 0.8}
+# For `lockctl --version`, including the dynamic loader.
+START_INSTRUCTIONS = 10_000_000
 
 
 def instructions(test: str, function: str) -> int:
@@ -168,6 +170,13 @@ class Budgets(unittest.TestCase):
         tracer.wait(TIMEOUT)
         calls = calls_per_commit(cluster.folder / "calls")
         self.check("system calls a commit, epoll_ctl, single node", calls["epoll_ctl"], SINGLE_NODE_EPOLL_CTL)
+
+    def test_start_of_lockctl(self) -> None:
+        with tempfile.NamedTemporaryFile("r") as output:
+            subprocess.run(["valgrind", "--quiet", "--tool=callgrind", f"--callgrind-out-file={output.name}", BIN / "lockctl",
+                            "--version"], check=True, stdout=subprocess.DEVNULL)
+            total = int(Path(output.name).read_text().split("\ntotals:")[1])
+        self.check("instructions of lockctl --version", total, START_INSTRUCTIONS)
 
     def test_system_calls(self) -> None:
         # A disk that is fast on every machine, and no election while strace slows the nodes down.

@@ -9,10 +9,12 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "protocol/base/check.h"
 #include "protocol/base/printed_command.h"
 #include "protocol/lease.h"
 #include "tools/cli/help.h"
@@ -92,37 +94,59 @@ constexpr char kStatuses[] =
     "lock_id_text, owner_id_text and value_text have the original text.\n\n"
     "A duration has a unit: 500ms, 10s, 5m, 1h30m.";
 
+template <typename Kind>
+std::unique_ptr<Command> MakeCommand() {
+  return std::make_unique<Kind>();
+}
+
+struct NamedCommand {
+  const char* name;
+  std::unique_ptr<Command> (*make)();
+};
 // In the order of the help.
-std::vector<std::unique_ptr<Command>> MakeCommands() {
+constexpr auto kCommands = std::to_array<NamedCommand>({
+    {"lock", MakeCommand<LockCommand>},
+    {"once", MakeCommand<OnceCommand>},
+    {"elect", MakeCommand<ElectCommand>},
+    {"acquire", MakeCommand<AcquireCommand>},
+    {"renew", MakeCommand<RenewCommand>},
+    {"release", MakeCommand<ReleaseCommand>},
+    {"observe", MakeCommand<ObserveCommand>},
+    {"get", MakeCommand<GetCommand>},
+    {"explain", MakeCommand<ExplainCommand>},
+    {"list", MakeCommand<ListCommand>},
+    {"jobs", MakeCommand<JobsCommand>},
+    {"watch", MakeCommand<WatchCommand>},
+    {"unlock", MakeCommand<UnlockCommand>},
+    {"sessions", MakeCommand<SessionsCommand>},
+    {"session", MakeCommand<SessionCommand>},
+    {"whoami", MakeCommand<WhoAmICommand>},
+    {"usage", MakeCommand<UsageCommand>},
+    {"status", MakeCommand<StatusCommand>},
+    {"top", MakeCommand<TopCommand>},
+    {"health", MakeCommand<HealthCommand>},
+    {"transfer-leadership", MakeCommand<TransferCommand>},
+    {"raise-feature-level", MakeCommand<RaiseCommand>},
+    {"token-floor", MakeCommand<TokenFloorCommand>},
+    {"raise-token-floor", MakeCommand<RaiseTokenFloorCommand>},
+    {"member", MakeCommand<MemberCommand>},
+    {"settings", MakeCommand<SettingsCommand>},
+    {"policy", MakeCommand<PolicyCommand>},
+    {"snapshot", MakeCommand<SnapshotCommand>},
+});
+
+// Adds all commands to `app`, and returns them in that order. Declaring every flag would take
+// longer than a lock, so a command that is not among `words` gets only its name, and is null.
+std::vector<std::unique_ptr<Command>> AddCommands(CLI::App& app, Arguments* arguments,
+                                                  const std::vector<absl::string_view>& words) {
+  const auto has = [&](absl::string_view word) { return absl::c_linear_search(words, word); };
+  const bool needs_all = has("completion") || has("manual");
   std::vector<std::unique_ptr<Command>> commands;
-  commands.push_back(std::make_unique<LockCommand>());
-  commands.push_back(std::make_unique<OnceCommand>());
-  commands.push_back(std::make_unique<ElectCommand>());
-  commands.push_back(std::make_unique<AcquireCommand>());
-  commands.push_back(std::make_unique<RenewCommand>());
-  commands.push_back(std::make_unique<ReleaseCommand>());
-  commands.push_back(std::make_unique<ObserveCommand>());
-  commands.push_back(std::make_unique<GetCommand>());
-  commands.push_back(std::make_unique<ExplainCommand>());
-  commands.push_back(std::make_unique<ListCommand>());
-  commands.push_back(std::make_unique<JobsCommand>());
-  commands.push_back(std::make_unique<WatchCommand>());
-  commands.push_back(std::make_unique<UnlockCommand>());
-  commands.push_back(std::make_unique<SessionsCommand>());
-  commands.push_back(std::make_unique<SessionCommand>());
-  commands.push_back(std::make_unique<WhoAmICommand>());
-  commands.push_back(std::make_unique<UsageCommand>());
-  commands.push_back(std::make_unique<StatusCommand>());
-  commands.push_back(std::make_unique<TopCommand>());
-  commands.push_back(std::make_unique<HealthCommand>());
-  commands.push_back(std::make_unique<TransferCommand>());
-  commands.push_back(std::make_unique<RaiseCommand>());
-  commands.push_back(std::make_unique<TokenFloorCommand>());
-  commands.push_back(std::make_unique<RaiseTokenFloorCommand>());
-  commands.push_back(std::make_unique<MemberCommand>());
-  commands.push_back(std::make_unique<SettingsCommand>());
-  commands.push_back(std::make_unique<PolicyCommand>());
-  commands.push_back(std::make_unique<SnapshotCommand>());
+  for (const auto& [name, make] : kCommands) {
+    const auto& command = commands.emplace_back(needs_all || has(name) ? make() : nullptr);
+    const CLI::App& added = command ? command->AddTo(app, arguments) : *app.add_subcommand(name);
+    LOCKD_CHECK(added.get_name() == name, "kCommands has another name for ", added.get_name());
+  }
   return commands;
 }
 
@@ -273,20 +297,16 @@ bool IsLeaseNamed(const CLI::App& app, const std::string& command) {
 
 ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   Arguments arguments;
-  std::vector<std::unique_ptr<Command>> commands = MakeCommands();
   const std::unique_ptr<CLI::App> parser = cli::NewProgram("lockctl", kAbout);
   CLI::App& app = *parser;
   app.footer(kStatuses);         // of each command, too, that sets no other
   app.require_subcommand(0, 1);  // none is asked about below, so that a word that is none is named
   AddCommonFlags(app, &arguments);
-  std::vector<std::string> names;
-  names.reserve(commands.size());
-  for (const std::unique_ptr<Command>& command : commands) {
-    names.push_back(command->AddTo(app, &arguments).get_name());
-  }
+  const char* const* const end = argv + argc;
+  std::vector<std::unique_ptr<Command>> commands = AddCommands(app, &arguments, {argv, end});
+  std::vector<std::string> names = cli::CommandNames(app);
   cli::AddVersionFlag(app, kVersion);
 
-  const char* const* const end = argv + argc;
   const auto [word, mistyped] = FindCommand(app, std::min(argv + 1, end), end);
   const std::string command_name = word == end ? "" : *word;
   const std::string foreign = ExplainForeignCommand(std::min(word, mistyped), end);
