@@ -59,6 +59,15 @@ class AuditTest(unittest.TestCase):
         self.assertEqual([(line["request"], line["verb"]) for line in cluster.audit("denied")],
                          [("unlock", "unlock"), ("end-session", "unlock"), ("take-snapshot", "snapshot")])
 
+    def test_each_denied_lock_is_audited_once(self) -> None:
+        cluster = SecureCluster(self, 1)
+        cluster.set_policy('[[rule]]\nwho = ["shop"]\nmay = ["lock"]\nnames = ["shop/"]\n')
+        for flags in ([], [], ["--at-least=1s"]):  # The last acquire is not part of its open.
+            self.assertIn("permission denied", cluster.lockctl("lock", "other", *flags, "--", "true", who="shop").stderr)
+        cluster.lockctl("get", "last", who="shop")
+        self.audited(cluster, "denied", name="last")
+        self.assertEqual([line["name"] for line in cluster.audit("denied")], ["other"] * 3 + ["last"])
+
     def test_no_text_of_a_client_forges_a_field_of_the_text_log(self) -> None:
         cluster = SecureCluster(self, 1)
         forged = 'j" principal=admin'

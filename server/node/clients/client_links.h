@@ -128,6 +128,8 @@ class ClientLinks {
   [[nodiscard]] const std::string& TraceIdOf(ConnectionId id) const {
     return IdentityOf(id).trace_id;
   }
+  // If the connection's last denied request was an open, the reason for that denial.
+  [[nodiscard]] std::string& DeniedOpenOf(ConnectionId id) { return IdentityOf(id).denied_open; }
   [[nodiscard]] bool KnowsDenials(ConnectionId id) const;
   // It sees the answers that pass here.
   [[nodiscard]] Journal& journal() { return journal_; }
@@ -184,6 +186,7 @@ class ClientLinks {
     Credentials credentials;
     std::string trace_id;
     mutable Caller caller;  // under the policy of its last use
+    mutable std::string denied_open{};
   };
   struct Connection {
     std::unique_ptr<Identity> identity = std::make_unique<Identity>();

@@ -162,13 +162,19 @@ bool Gate::Allows(const RequestRef& request, const Need& need) {
 void Gate::Deny(const RequestRef& request, const Need& need, absl::string_view trace_id) {
   const std::string why = absl::StrCat(links_.CallerOf(request.connection).name(), " may not ",
                                        DeedOf(need, request.opcode));
-  context_.metrics.Add("requests_denied");
-  Fields fields = WhoAsks(request, trace_id);
-  fields.emplace_back("request", OpcodeName(request.opcode));
-  fields.emplace_back("verb", NameOf(need.verb));
-  if (!need.name.empty()) fields.emplace_back("name", ShownName(need));
-  fields.emplace_back("reason", why);
-  links_.journal().Audit("denied", std::move(fields));
+  // After the denial of an open with an acquire, clients send that acquire separately. The two
+  // requests count as one attempt.
+  const std::string denied_open = std::exchange(links_.DeniedOpenOf(request.connection),
+                                                request.opcode == Opcode::kOpenSession ? why : "");
+  if (request.opcode != Opcode::kAcquire || why != denied_open) {
+    context_.metrics.Add("requests_denied");
+    Fields fields = WhoAsks(request, trace_id);
+    fields.emplace_back("request", OpcodeName(request.opcode));
+    fields.emplace_back("verb", NameOf(need.verb));
+    if (!need.name.empty()) fields.emplace_back("name", ShownName(need));
+    fields.emplace_back("reason", why);
+    links_.journal().Audit("denied", std::move(fields));
+  }
   links_.ReplyError(request,
                     links_.KnowsDenials(request.connection) ? pb::ERROR_CODE_PERMISSION_DENIED
                                                             : pb::ERROR_CODE_INVALID_ARGUMENT,
