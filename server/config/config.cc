@@ -368,7 +368,7 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   if (status.ok()) status = Complete(parsed.config, typed, knobs);
   if (status.ok()) status = CheckTask(parsed, typed);
   if (!status.ok()) {
-    refuse(knobs.WithPlace(status.message()));
+    refuse(WithVariables(knobs.WithPlace(status.message()), knobs.Effective()));
     if (absl::IsResourceExhausted(status) && !typed.is_check) parsed.exit_status = kExitNotReady;
     return parsed;
   }

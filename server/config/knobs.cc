@@ -288,6 +288,11 @@ absl::Status Knobs::SettleOne(Knob& knob, const std::vector<FileSetting>& file) 
     text = variable;
     knob.place = knob.variable;
     knob.prefix = knob.place;
+    if (!knob.in_file.empty() && knob.in_file != text) {
+      warnings_.push_back(
+          absl::StrCat(line->place, ": ", knob.name, " = ", QuoteSetting(knob.in_file),
+                       " is overridden by the variable ", knob.variable, "=", QuoteSetting(text)));
+    }
   } else if (line != file.end() && !line->value.empty()) {
     text = line->value;
     knob.place = line->place;
@@ -406,6 +411,22 @@ std::string Knobs::UnknownFlag(const std::vector<std::string>& arguments) const 
     }
   }
   return "";
+}
+
+std::string WithVariables(absl::string_view error, const std::vector<EffectiveSetting>& settings) {
+  const std::vector<absl::string_view> words = absl::StrSplit(error, absl::ByAnyChar(" ,:;()"));
+  std::string message(error);
+  for (const EffectiveSetting& setting : settings) {
+    const std::string variable = VariableFor(setting.name);
+    if (setting.source != variable || absl::StrContains(error, variable)) continue;
+    const std::string flag = absl::StrCat("--", setting.name);
+    const bool is_path_or_address = setting.value.find_first_of("/.:") != std::string::npos;
+    if (std::ranges::count(words, flag) > 0 ||
+        (is_path_or_address && absl::StrContains(error, setting.value))) {
+      absl::StrAppend(&message, "; ", flag, " is set by the variable ", variable);
+    }
+  }
+  return message;
 }
 
 }  // namespace lockd

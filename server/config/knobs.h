@@ -128,6 +128,11 @@ class Knobs {
   std::vector<std::string> warnings_;
 };
 
+// Appends to `error` the variables that have set the flags, paths and addresses in it. Unlike a flag,
+// a variable is easy to overlook, and may have been exported for a client.
+[[nodiscard]] std::string WithVariables(absl::string_view error,
+                                        const std::vector<EffectiveSetting>& settings);
+
 }  // namespace lockd
 
 #endif  // LOCKD_SERVER_CONFIG_KNOBS_H_

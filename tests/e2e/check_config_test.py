@@ -5,6 +5,7 @@ import subprocess
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import pki
 from nodes import BIN, TIMEOUT, SecureCluster, free_address
@@ -39,6 +40,25 @@ class NewNodeTest(unittest.TestCase):
         checked = lockd(self.folder, *self.flags, *flags, "--check-config")
         self.assertEqual(files_in(self.folder), before)
         return checked
+
+    def test_a_variable_that_overrides_the_file_is_named(self):
+        (self.folder / "conf").write_text("data-dir = data\nnode-id = 1\n")
+        with mock.patch.dict(os.environ, LOCKD_DATA_DIR="other", LOCKD_NODE_ID="1"):
+            for task in (["--check-config"], ["restore", "missing"]):
+                errors = lockd(self.folder, *self.flags[4:], "--config=conf", *task).stderr
+                self.assertIn("conf:1: data-dir = data is overridden by the variable LOCKD_DATA_DIR=other", errors)
+                self.assertNotIn("node-id", errors)
+            self.assertNotIn("overridden", self.check("--config=conf").stderr)
+
+    def test_an_error_names_the_variable_that_causes_it(self):
+        with mock.patch.dict(os.environ, LOCKD_AUTHORITY="authority.crt"):
+            checked = lockd(self.folder, *self.flags[3:], "--check-config")
+        self.assertEqual(checked.returncode, 2)
+        self.assertIn("--authority is set by the variable LOCKD_AUTHORITY", checked.stderr)
+        self.ca.client("admin").save(self.folder, "admin")
+        with mock.patch.dict(os.environ, LOCKD_CERTIFICATE="admin.crt", LOCKD_KEY="admin.key"):
+            for task in ([], ["--check-config"]):
+                self.assertIn("variable LOCKD_CERTIFICATE", lockd(self.folder, *self.flags[2:], *task).stderr)
 
     def test_a_good_configuration_passes(self):
         port = self.clients.split(":")[1]
