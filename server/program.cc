@@ -22,9 +22,11 @@
 #include "protocol/base/check.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/output.h"
+#include "protocol/base/symbolic_links.h"
 #include "protocol/base/text.h"
 #include "server/certificates/certificates.h"
 #include "server/config/config.h"
+#include "server/config/knobs.h"
 #include "server/config/reload.h"
 #include "server/draw_id.h"
 #include "server/logging/log.h"
@@ -60,11 +62,13 @@ int DoTask(const ParsedCommandLine& command_line) {
           ? Restore(&file_system, command_line.config, *command_line.restore_file,
                     Incarnation(DrawId()), RestoredNodeCommand(command_line),
                     command_line.moves_data_aside)
-          : Salvage(&file_system, command_line.salvage_directory, *command_line.salvage_file,
+          : Salvage(&file_system, command_line.salvage_directory,
+                    FollowLinks(*command_line.salvage_file),
                     command_line.replaces_salvage_file ? BackupFile::Existing::kReplaced
                                                        : BackupFile::Existing::kRefused);
   if (!report.ok()) {
-    Leave({storage::ExitStatusOf(report.status()), std::string(report.status().message())});
+    Leave({storage::ExitStatusOf(report.status()),
+           WithVariables(report.status().message(), command_line.settings)});
   }
   if (command_line.restore_file && !command_line.config.allows_open_data_dir) {
     const absl::Status access = storage::CheckAccess(command_line.config.data_dir);
@@ -100,7 +104,8 @@ int CheckConfig(const ParsedCommandLine& command_line) {
   const absl::Status status = Server(&io, command_line.config, Leave).Check();
   FlushLog();
   if (!status.ok()) {
-    std::cerr << "lockd: " << EscapeName(status.message()) << '\n';
+    std::cerr << "lockd: " << EscapeName(WithVariables(status.message(), command_line.settings))
+              << '\n';
     return kExitUsage;
   }
   std::cout << command_line.text << '\n';
@@ -195,7 +200,9 @@ int RunProgram(int argc, char** argv) {
     Reload(command_line.settings, ParseCommandLine(argc, argv));
     server.OpenFilesAgain();
   });
-  if (const std::optional<Exit> exit = server.Start()) Leave(*exit);
+  if (const std::optional<Exit> exit = server.Start()) {
+    Leave({exit->status, WithVariables(exit->message, command_line.settings)});
+  }
 
   signals.async_wait([&](boost::system::error_code, int signal) {
     LogInfo(absl::StrCat("stopping on signal ", signal));

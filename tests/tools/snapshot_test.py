@@ -44,6 +44,18 @@ class SnapshotTest(LockctlTest):
             self.assertEqual({**verified, "file": "-"}, saved, file)
         self.assertRegex(self.shell(f"{VERIFY} backup").stdout, r"(?s)verified\n.*locks +80\n.*node +1\n$")
 
+    def test_files_are_written_through_symbolic_links(self):
+        self.shell("mkdir volume links && ln -s ../volume/backup links/second && ln -s links/second link")
+        self.shell(f"{SAVE} link && test -L link && {VERIFY} volume/backup && : >link")
+        self.fails(f"{SAVE} link", 2, "exists")
+        self.shell(f"{SAVE} link --force && test -L link && {VERIFY} volume/backup")
+        self.shell("lockd restore link --segment-bytes 1MiB --data-dir restored && : >link")
+        self.shell(f"lockd salvage restored link --force --accept-lost-grants && test -L link && {VERIFY} volume/backup")
+        self.fails(f"ln -s unmounted/backup dangling && {SAVE} dangling", 2, "unmounted does not exist")
+        self.fails(f"ln -s loop loop && {SAVE} loop --force", 2, "symbolic links")
+        self.shell("lockd certificates tls && cp tls/node.crt old && mv tls/node.crt volume && ln -s ../volume/node.crt tls")
+        self.shell("lockd certificates tls --renew node && test -L tls/node.crt && ! cmp -s old volume/node.crt")
+
     def test_restore_reads_pipes_and_names_a_compressed_file(self):
         self.shell(f"{SAVE} backup && gzip -k backup")
         restore = "lockd restore --segment-bytes 1MiB --data-dir restored"

@@ -22,6 +22,7 @@
 #include "consensus/storage/data_directory.h"
 #include "consensus/storage/posix_file_system.h"
 #include "protocol/base/exit_status.h"
+#include "protocol/base/symbolic_links.h"
 #include "protocol/base/text.h"
 #include "server/recovery/backup_file.h"
 #include "server/state/digest_text.h"
@@ -216,7 +217,8 @@ Attempt SaveFrom(const Arguments& arguments, const SnapshotCommand& save,
   }
   const HeldSignals held;
   storage::PosixFileSystem file_system;
-  const auto file = BackupFile::Create(&file_system, save.file, save.existing, HeadOf(snapshot));
+  const auto file =
+      BackupFile::Create(&file_system, FollowLinks(save.file), save.existing, HeadOf(snapshot));
   if (!file.ok()) return FailedHere(file.status());
   return Download(arguments, std::move(attempt), **file, &held);
 }
@@ -261,7 +263,7 @@ absl::Status CheckTarget(const SnapshotCommand& save) {
         absl::StrCat(save.file, " is not a regular file; use - and redirect stdout to it"));
   }
   storage::PosixFileSystem file_system;
-  return BackupFile::CheckPath(&file_system, save.file, save.existing);
+  return BackupFile::CheckPath(&file_system, FollowLinks(save.file), save.existing);
 }
 
 int TakeSnapshot(const Arguments& arguments) {
