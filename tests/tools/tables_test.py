@@ -36,6 +36,17 @@ class TablesTest(unittest.TestCase):
         self.enterContext(process)
         self.addCleanup(process.kill)
 
+    def test_an_empty_reply_says_what_was_looked_for(self):
+        cluster = Cluster(self, 1, "--segment-bytes=1MiB")
+        cluster.ask("lock", "jobs/a", "star/*", "--at-least=1h", "--", "true")
+        self.assertEqual(cluster.lockctl("list", "jobs/*").stdout, 'no lock is held with the prefix "jobs/*"\n')
+        self.assertEqual(cluster.lockctl("jobs", "jobs/").stdout, 'no job has a marker with the prefix "jobs/"\n')
+        for command in ("list", "list --json", "get", "explain", "jobs"):
+            self.assertIn("not as a pattern; to find locks, run lockctl list jobs/\n",
+                          cluster.lockctl(*command.split(), "jobs/*").stderr)
+        for command in ("list", "get"):
+            self.assertEqual(cluster.lockctl(command, "star/*").stderr, "")
+
     def test_locks_and_sessions(self):
         cluster = Cluster(self, 1, "--segment-bytes=1MiB")
         cluster.ask("lock", NAME, "--owner", OWNER, "--", "true")

@@ -60,7 +60,8 @@ export const lastName = ({has_more, entries}) => has_more ? entries.at(-1)?.name
 export async function locksView({prefix = "", search = "", after = ""}) {
   const folder = await get("data/locks", {prefix, search, after});
   const atLeast = folder.is_complete ? "" : "at least ";
-  const ifEmpty = after ? "No more locks." : search ? "No held lock matches." : "No locks are held here. Free locks are not listed.";
+  const noMatch = `No held lock matches.${/[*?]/.test(search) ? " The search takes * and ? literally." : ""}`;
+  const ifEmpty = after ? "No more locks." : search ? noMatch : "No locks are held here. Free locks are not listed.";
   const content = [
     h("div", {class: "heading"},
       prefix && breadcrumbs(prefix),

@@ -69,7 +69,7 @@ export async function overviewView(_, overview) {
   const content = [
     heading("Overview"),
     tiles([
-      ["Locks held", h("a", {href: href("/locks")}, count(node.locks))],
+      ["Locks, held or delayed", h("a", {href: href("/locks")}, count(node.locks))],
       ["Waiting requests", count(node.waiters)],
       ["Sessions", h("a", {href: href("/sessions")}, count(node.sessions))],
       ["Nodes up", `${node.members.filter((member) => member.alive).length} of ${node.members.length}`],

@@ -6,6 +6,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "protocol/base/printed_command.h"
 #include "protocol/base/text.h"
 #include "tools/lockctl/commands/shell_line.h"
 #include "tools/lockctl/lock/messages.h"
@@ -44,6 +45,16 @@ void WarnOfDoubtfulName(const std::vector<std::string>& names, bool runs_program
       return;
     }
   }
+}
+
+void WarnOfPattern(const std::string& name) {
+  const size_t wildcard = name.find_first_of("*?");
+  if (wildcard == std::string::npos) return;
+  std::vector<std::string> list = {"lockctl", "list"};
+  if (wildcard > 0) list.push_back(EscapeName(name.substr(0, wildcard)));
+  PrintMessage(absl::StrCat("warning: \"", EscapeName(name),
+                            "\" is taken literally, not as a pattern; to find locks, run ",
+                            ForShell(list)));
 }
 
 }  // namespace lockd::lockctl

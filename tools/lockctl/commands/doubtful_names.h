@@ -1,4 +1,5 @@
-// Finds words that became lock names, but were probably meant as a command or as a flag's value.
+// Finds words that became lock names, but were probably meant as a command, a flag's value or a
+// pattern.
 //
 // Threading: any.
 #ifndef LOCKD_TOOLS_LOCKCTL_COMMANDS_DOUBTFUL_NAMES_H_
@@ -11,6 +12,9 @@ namespace lockd::lockctl {
 
 // Prints a warning for the first doubtful word among the NAME arguments.
 void WarnOfDoubtfulName(const std::vector<std::string>& names, bool runs_program);
+
+// Prints a warning if a name or prefix looks like a pattern.
+void WarnOfPattern(const std::string& name);
 
 }  // namespace lockd::lockctl
 

@@ -18,6 +18,7 @@
 #include "tools/cli/cluster_status.h"
 #include "tools/cli/options.h"
 #include "tools/lockctl/call.h"
+#include "tools/lockctl/commands/doubtful_names.h"
 #include "tools/lockctl/commands/health_command.h"
 #include "tools/lockctl/view/lock_list.h"
 #include "tools/lockctl/view/lock_view.h"
@@ -98,6 +99,7 @@ int GetCommand::Run(const Arguments& arguments) const {
   const auto lock = Await<absl::StatusOr<LockRecord>>(arguments, [&](Client& client, auto done) {
     client.GetLock(name, arguments.read, std::move(done));
   });
+  if (lock.ok() && !lock->held) WarnOfPattern(name);
   return Report(arguments, lock);
 }
 
@@ -125,6 +127,7 @@ int ExplainCommand::Run(const Arguments& arguments) const {
   auto lock = Await<absl::StatusOr<LockRecord>>(
       arguments, [&](Client& client, auto done) { client.GetLock(name, read, std::move(done)); });
   if (!lock.ok()) return Report(arguments, lock.status());
+  if (!lock->held) WarnOfPattern(name);
   Print(arguments, ExplainedLock{*std::move(lock)});
   return kExitOk;
 }
@@ -150,7 +153,12 @@ int ListCommand::Run(const Arguments& arguments) const {
   const auto status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
     ReadLockPages(client, prefix, &list, arguments.read, std::move(done));
   });
-  return EndList(arguments, status, list);
+  if (!prefix.empty()) {
+    list.set_empty_text("no lock is held with the prefix \"" + EscapeName(prefix) + "\"\n");
+  }
+  const int exit_status = EndList(arguments, status, list);
+  if (status.ok() && !list.has_printed()) WarnOfPattern(prefix);
+  return exit_status;
 }
 
 // ---- sessions

@@ -30,6 +30,7 @@
 #include "tools/cli/options.h"
 #include "tools/cli/terminal.h"
 #include "tools/lockctl/call.h"
+#include "tools/lockctl/commands/doubtful_names.h"
 #include "tools/lockctl/stop_signals.h"
 #include "tools/lockctl/watch/event_view.h"
 #include "tools/lockctl/watch/leader_changes.h"
@@ -248,12 +249,17 @@ CLI::App& WatchCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 
 int WatchCommand::Run(const Arguments& arguments) const {
   const cli::Screen screen = cli::ScreenOf(STDOUT_FILENO);
+  WarnOfPattern(watch.name + watch.prefix);
   bool is_resuming = watch.after_index != 0;
   return FollowEvents(arguments, watch, [&](const LockEvent& event) {
     if (event.starts_over && is_resuming && !arguments.json) {
       std::cerr << "lockctl: some events are no longer available; the current state follows\n";
     }
     is_resuming = true;
+    if (event.lock_id.empty() && !watch.prefix.empty() && !arguments.json) {
+      return absl::StrCat(event.index, " no lock is held with the prefix \"",
+                          EscapeName(watch.prefix), "\"\n");
+    }
     return arguments.json ? absl::StrCat(ToJson(event).dump(), "\n") : ToText(event, screen);
   });
 }
