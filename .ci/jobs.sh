@@ -2,7 +2,7 @@
 # The jobs of `.ci/run --full`. Each installs and builds what it needs. Split a job before it takes an hour on two cores.
 jobs=(default long searches mutants simulation simulation2 simulation3 simulation4 hashes
   asan asan_sim asan_e2e tsan fuzz analyzer analyzer_tests analyzer_client_tests workflow
-  go java http python fencing bank faults balancer upgrades browser compare failover pauses lasting crowd overload manifests
+  go java http python fencing bank faults balancer upgrades browser compare failover pauses lasting overload systemd kubernetes
   checkout alone newest versions debian debian12 debian13 release)
 
 # build PRESET [TARGET...]
@@ -230,25 +230,27 @@ job_lasting() {
 
 # 10,000 sessions with TLS and standby connections lose their leader, and none loses its lock. Prints how long it took.
 # Neither does any of 800 with default settings. Prints their handshakes.
-job_crowd() {
+# Holders also keep their leases while the HTTP API is overloaded.
+job_overload() {
   build_programs operations_test
   unshare --net tests/bench/failover/handshakes.py build/release/bin
   LOCKD_CROWD=10000 build/release/bin/operations_test --gtest_filter='SecureCrowd.WithStandbys*'
-}
-
-# Holders keep their leases while the HTTP API is overloaded.
-job_overload() {
-  build release lockd lockctl
   tests/bench/languages/overload.py build/release/bin
 }
 
-job_manifests() {
+# The Debian package, its units and the operators' pages, on hosts that systemd boots.
+job_systemd() {
   tools/install_packages ci
-  tests/embedding/kubernetes_manifests.sh
-  command -v micromamba >/dev/null || die 2 "micromamba is missing; it installs kube-apiserver from conda-forge"
-  micromamba create --quiet --yes --prefix "$root/build/kube-apiserver" --override-channels --channel conda-forge \
-    kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16
-  unshare --net tests/embedding/kubernetes_api_server.sh build/kube-apiserver/bin
+  tools/install_packages hosts
+  tests/deployment/systemd
+}
+
+# The image, the manifests and their page, under a kubelet.
+job_kubernetes() {
+  local group
+  for group in ci hosts image; do tools/install_packages "$group"; done
+  tools/release x86_64
+  tests/deployment/kubernetes
 }
 
 # Another checkout of the same files, in another folder, compiles next to nothing: the compiler cache has it.
@@ -299,6 +301,7 @@ job_versions() {
 
 # The part of a release that would take the job `release` past an hour.
 job_debian() {
+  tools/install_packages lintian
   tools/release debian
   tests/embedding/debian_packages.sh
 }

@@ -86,6 +86,7 @@ stage_faults() {
 stage_fencing() {
   build_preset release example_fenced_file example_fenced_postgres
   python_test tests/fencing/page_test.py
+  python_test tests/fencing/django_test.py
 }
 
 # The manual's site, with all its links.

@@ -5,8 +5,6 @@ function(lockd_probe capability command)
   set(has_${capability} ${works} PARENT_SCOPE)
 endfunction()
 lockd_probe(namespaces "unshare --mount --net mount --no-mtab -t tmpfs none /run")
-lockd_probe(overlayfs "unshare --mount mount --no-mtab -t overlay -o lowerdir=/etc:/usr/bin none /etc")
-lockd_probe(cgroup2 "findmnt --types cgroup2 --options rw")
 lockd_probe(fuse "test -c /dev/fuse && true <>/dev/fuse")
 lockd_probe(python3-yaml "/usr/bin/python3 -c 'import yaml'")
 

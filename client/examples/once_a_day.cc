@@ -1,6 +1,6 @@
 // A daily job: cron starts this program on every machine, and only one of them runs the job.
 //
-//   0 3 * * *  once_a_day [--endpoints host:port,...] [--lock NAME]
+//   0 5 * * *  once_a_day [--endpoints host:port,...] [--lock NAME]
 #include <array>
 #include <chrono>
 #include <ctime>
