@@ -18,30 +18,36 @@ function(lockd_install_program component program section argument about)
   install(FILES ${page} DESTINATION ${CMAKE_INSTALL_MANDIR}/man${section} COMPONENT ${component})
 endfunction()
 
+# Installs a file of tools/package, with the paths that the manual and the programs have under the --prefix.
+function(lockd_install_with_paths file folder)
+  install(FILES ${package_files}/${file} DESTINATION ${folder} COMPONENT server)
+  string(CONFIGURE [[
+    get_filename_component(prefix "${CMAKE_INSTALL_PREFIX}/" ABSOLUTE)
+    get_filename_component(manual "@manual_dir@" ABSOLUTE BASE_DIR "${prefix}")
+    get_filename_component(programs "@CMAKE_INSTALL_BINDIR@" ABSOLUTE BASE_DIR "${prefix}")
+    get_filename_component(copy "@folder@/@file@" ABSOLUTE BASE_DIR "${prefix}")
+    file(READ "@package_files@/@file@" text)
+    string(REPLACE /usr/share/doc/lockd "${manual}" text "${text}")
+    string(REPLACE ExecStart=lock "ExecStart=${programs}/lock" text "${text}")
+    file(WRITE "$ENV{DESTDIR}${copy}" "${text}")]] code @ONLY)
+  install(CODE "${code}" COMPONENT server)
+endfunction()
+
 lockd_build_first(server lockd_man_page)
 lockd_install_program(server lockd 8 --help "one node of a distributed lock service")
 install(PROGRAMS ${package_files}/lockd-restore-drill TYPE BIN COMPONENT server)
 
 # systemd looks in lib/ below /usr and /usr/local, even where libraries have another folder.
 foreach(unit lockd.service lockd-backup.service lockd-backup.timer)
-  install(FILES ${package_files}/${unit} DESTINATION lib/systemd/system COMPONENT server)
+  lockd_install_with_paths(${unit} lib/systemd/system)
   install(FILES ${package_files}/${unit} DESTINATION ${data_dir} COMPONENT server)
 endforeach()
 install(FILES ${package_files}/lockd.sysusers RENAME lockd.conf DESTINATION lib/sysusers.d COMPONENT server)
 install(FILES ${package_files}/lockd.logrotate ${package_files}/grafana-dashboard.json DESTINATION ${data_dir} COMPONENT server)
 install(DIRECTORY ${package_files}/examples ${package_files}/kubernetes DESTINATION ${data_dir} COMPONENT server)
 
-# These files refer to the manual, whose path depends on the --prefix of the installation.
 foreach(file lockd.conf backup.conf prometheus-alerts.yml)
-  install(FILES ${package_files}/${file} DESTINATION ${data_dir} COMPONENT server)
-  string(CONFIGURE [[
-    get_filename_component(prefix "${CMAKE_INSTALL_PREFIX}/" ABSOLUTE)
-    get_filename_component(manual "@manual_dir@" ABSOLUTE BASE_DIR "${prefix}")
-    get_filename_component(copy "@data_dir@/@file@" ABSOLUTE BASE_DIR "${prefix}")
-    file(READ "@package_files@/@file@" text)
-    string(REPLACE /usr/share/doc/lockd "${manual}" text "${text}")
-    file(WRITE "$ENV{DESTDIR}${copy}" "${text}")]] code @ONLY)
-  install(CODE "${code}" COMPONENT server)
+  lockd_install_with_paths(${file} ${data_dir})
 endforeach()
 
 # The manual keeps the layout of the source tree, so that its links to pages and examples work. Log messages refer to it.
