@@ -425,11 +425,11 @@ TEST_F(LogDamageTest, AReadErrorDuringRecoveryIsRefused) {
 TEST_F(LogDamageTest, DamageToAnOlderSegmentCountsOnlyIfTheLogNeedsIt) {
   using Damage = MemFileSystem::BlockDamage;
   OpenInFormat3(3);
-  for (uint64_t i = 1; i <= 14; ++i) {
+  for (uint64_t i = 1; i <= 20; ++i) {
     Append(i, i, 1);
     Prepare();
   }
-  Write({.base = MakeBase(8, 1)});
+  Write({.base = MakeBase(13, 1)});
   const Recovery log = Inspect();
   const uint64_t needed = log.index.oldest_life().value();
   ASSERT_LT(log.in_use[2].life, needed);
