@@ -13,7 +13,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "protocol/base/symbolic_links.h"
 #include "protocol/tls/tls_context.h"
 
 namespace lockd {
@@ -59,7 +58,7 @@ std::string CertificateFolder::PathOf(const std::string& file) const {
 }
 
 std::string CertificateFolder::TemporaryOf(const std::string& file) const {
-  return FollowLinks(PathOf(file)).replace_filename(absl::StrCat(".", file, ".tmp"));
+  return PathOf(absl::StrCat(".", file, ".tmp"));
 }
 
 bool CertificateFolder::Has(const std::string& file) const {
@@ -106,8 +105,7 @@ absl::Status CertificateFolder::Prepare(const std::string& file, const std::stri
 }
 
 absl::Status CertificateFolder::Publish(const std::string& file) const {
-  const fs::path target = FollowLinks(PathOf(file));
-  if (std::rename(TemporaryOf(file).c_str(), target.c_str()) == 0) return absl::OkStatus();
+  if (std::rename(TemporaryOf(file).c_str(), PathOf(file).c_str()) == 0) return absl::OkStatus();
   return Failed(PathOf(file), errno);
 }
 

@@ -125,6 +125,7 @@ Json OverviewToJson(const NodeStatus& node, const node::Diagnostics& diagnostics
           {"contended", std::move(contended)},
           {"contended_error", TextOrNull(!listed.ok(), EscapeName(listed.status().message()))},
           {"longest_holds", LongestHoldsToJson(diagnostics)},
+          {"delayed_locks", std::min<uint64_t>(diagnostics.delayed_locks, node.locks)},
           {"jobs", JobsToJson(diagnostics.jobs)},
           {"lost", LostToJson(diagnostics)}};
 }

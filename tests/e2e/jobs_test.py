@@ -85,6 +85,8 @@ class JobsTest(unittest.TestCase):
         self.assertEqual(listed(cluster, "a/done/"), (1, {}))
         self.assertTrue(eventually(lambda: "z" in states(overview(cluster)["listed"])))
         self.assertEqual(overview(cluster)["counts"], {"failed": 1, "missing": 3, "done": 3})
+        totals = json.loads(cluster.get(0, "/overview")[1])
+        self.assertEqual((totals["node"]["locks"], totals["delayed_locks"]), (6, 5))
 
     def test_the_policy_hides_jobs_and_the_metrics_name_only_the_configured_ones(self):
         cluster = SecureCluster(self, 1, *FLAGS)

@@ -229,6 +229,7 @@ class ClusterTest(PageTest):
             cluster.ask("lock", name, "--at-least=72h", "--", "true")
         browser.open(f"http://{cluster.sites[0]}/")
         browser.wait_for("1 failed, 1 missing, 1 done")
+        self.assertEqual(browser.texts(".tiles dd")[:2], ["0", "3"])  # held, and delayed
         self.assertEqual(browser.texts("tr:has([data-label='Last success']) :is(td.main, .badge)"),
                          ["report", "failed", "payroll", "missing", "backup", "done"])
         browser.emulate(1200, 1300)

@@ -28,7 +28,7 @@
  *   last_failure: JobRun | null, deadline: number | null}} Job
  * @typedef {{node: NodeStatus, followers: {node_id: string, lag_entries: number}[], contended: Lock[],
  *   contended_error: string | null, lost: (LockEvent & {timestamp: number})[],
- *   jobs: {listed: Job[], counts: Record<Job["state"], number>, is_complete: boolean},
+ *   delayed_locks: number, jobs: {listed: Job[], counts: Record<Job["state"], number>, is_complete: boolean},
  *   longest_holds: (Owner & {lock_id: string, timestamp: number, waiters: number})[]}} Overview
  *
  * @typedef {{now: number, age_ms: number | null}} Stamp

@@ -65,11 +65,12 @@ function lostCard({lost}, now) {
 /** @type {View} */
 export async function overviewView(_, overview) {
   const data = await get("data/charts");
-  const {node} = overview;
+  const {node, delayed_locks} = overview;
   const content = [
     heading("Overview"),
     tiles([
-      ["Locks, held or delayed", h("a", {href: href("/locks")}, count(node.locks))],
+      ["Locks held", h("a", {href: href("/locks")}, count(node.locks - delayed_locks))],
+      ["Job markers and delays", count(delayed_locks)],
       ["Waiting requests", count(node.waiters)],
       ["Sessions", h("a", {href: href("/sessions")}, count(node.sessions))],
       ["Nodes up", `${node.members.filter((member) => member.alive).length} of ${node.members.length}`],

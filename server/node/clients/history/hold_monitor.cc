@@ -86,18 +86,22 @@ size_t HoldMonitor::Scan(LocalTime now, const state::Tables& tables) {
     const state::HoldRecord& hold = locks.hold(slot);
     const absl::string_view name = locks[hold.lock].name.view();
     if (hold.state() == state::HoldState::kHeld) work += ExamineHeld(name, hold, slot);
-    if (hold.state() == state::HoldState::kClosed) work += ExamineDelayed(name, hold, tables);
+    if (hold.state() != state::HoldState::kClosed) continue;
+    work += ExamineDelayed(name, hold, tables);
+    if (locks[hold.lock].first_hold == slot) ++next_delayed_locks_;
   }
   next_step_at_ = AddMs(now, next_slot_ < end ? kStepPauseMs : kPassPauseMs);
   if (next_slot_ < end) return work;
   for (Group& group : groups_) group.oldest.swap(group.candidates);
   if (jobs_ != nullptr) work += jobs_->jobs().size();  // for freeing them
   jobs_ = std::move(next_jobs_);
+  delayed_locks_ = next_delayed_locks_;
   return work;
 }
 
 void HoldMonitor::StartPass() {
   next_slot_ = 0;
+  next_delayed_locks_ = 0;
   for (Group& group : groups_) {
     for (std::vector<Kept>& kept : group.candidates) kept.clear();
   }
@@ -143,6 +147,7 @@ void HoldMonitor::Report(const state::Tables& tables, const Rights& rights,
     size_t group;
     size_t kind;
   };
+  diagnostics->delayed_locks = delayed_locks_;
   std::vector<Readable> readable;
   for (size_t group = 0; group < groups_.size(); ++group) {
     uint64_t& oldest_ms = diagnostics->prefixes.emplace_back(groups_[group].metrics).oldest_hold_ms;

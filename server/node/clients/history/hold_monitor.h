@@ -53,7 +53,7 @@ class HoldMonitor {
   // Restarts the scan, because a snapshot has put the holds into other slots.
   void OnStateReplaced();
 
-  // Fills `prefixes` and `longest_holds`. Of the kept holds that `rights` allow to read, the latter
+  // Fills `prefixes`, `delayed_locks` and `longest_holds`. Of the kept holds that `rights` allow to read, the last
   // gets the kHoldsKept oldest of each kind, and the oldest of each prefix.
   void Report(const state::Tables& tables, const Rights& rights, Diagnostics* diagnostics) const;
   // Returns the jobs that the last complete pass found.
@@ -85,6 +85,8 @@ class HoldMonitor {
   std::vector<Group> groups_;             // sorted by prefix
   std::shared_ptr<const JobTable> jobs_;  // from the last complete pass, or null
   std::unique_ptr<JobTable> next_jobs_;   // from the current pass; null between passes
+  uint64_t delayed_locks_ = 0;            // in the last complete pass
+  uint64_t next_delayed_locks_ = 0;
   uint32_t next_slot_ = 0;
   LocalTime next_step_at_;
 };
