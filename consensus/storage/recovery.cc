@@ -114,7 +114,7 @@ absl::Status Recoverer::ListFiles() {
       if (std::ranges::count(ignored_, *life) == 0) {
         lives_.push_back(*life);
       } else {
-        result_.spare.push_back({.life = *life, .bytes = 0});  // so it is removed, not recycled
+        result_.spare.push_back({.life = *life, .bytes = 0});  // see is_damaged
       }
       result_.life_max = std::max(result_.life_max, *life);
     }

@@ -30,6 +30,9 @@ namespace lockd::storage {
 [[nodiscard]] std::optional<uint64_t> ParsePreparingName(absl::string_view name);
 
 struct SegmentFile {
+  // A damaged spare counts as empty, so it is removed instead of recycled.
+  [[nodiscard]] bool is_damaged() const { return bytes == 0; }
+
   uint64_t life = 0;
   uint64_t bytes = 0;
   WalFormat format = WalFormat::k2;  // only of a segment in use

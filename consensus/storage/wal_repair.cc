@@ -141,7 +141,7 @@ std::vector<std::string> RepairNotes(const std::string& directory, const Recover
     first = next;
   }
   for (const SegmentFile& spare : recovery.spare) {
-    if (spare.bytes > 0) continue;
+    if (!spare.is_damaged()) continue;
     notes.push_back(absl::StrCat("removing ", JoinPath(directory, SegmentName(spare.life)),
                                  ", which is damaged but no longer needed; check the disk"));
   }

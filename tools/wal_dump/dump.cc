@@ -276,7 +276,14 @@ std::optional<storage::Recovery> Dumper::JudgeLog(const std::string& directory) 
     Judge(kDamagedLog, std::string(recovery.status().message()));
     return std::nullopt;
   }
-  if (recovery->has_value() && (*recovery)->tail_was_torn) {
+  if (!recovery->has_value()) return std::nullopt;
+  for (const storage::SegmentFile& spare : (*recovery)->spare) {
+    if (!spare.is_damaged()) continue;
+    Judge(kDamagedLog,
+          absl::StrCat(storage::JoinPath(directory, storage::SegmentName(spare.life)),
+                       " is damaged but no longer needed; the node removes it at startup"));
+  }
+  if ((*recovery)->tail_was_torn) {
     Judge(kTornTail,
           absl::StrCat(storage::JoinPath(directory, storage::SegmentName((*recovery)->end.life)),
                        " at offset ", (*recovery)->end.offset, ": a torn write"));

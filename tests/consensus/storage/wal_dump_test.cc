@@ -60,6 +60,13 @@ TEST_F(WalDumpTest, NamesTheFormatAndTheDamagedBlocks) {
   }
 }
 
+TEST_F(WalDumpTest, DamageToARetiredSegmentIsReported) {
+  Write({.base = MakeBase(9, 1)});
+  disk_.Truncate(Path(1), 1024);
+  EXPECT_EQ(Dump("/data/wal"), 2);
+  EXPECT_NE(errors_.str().find("no longer needed"), std::string::npos) << errors_.str();
+}
+
 TEST_F(WalDumpTest, JsonHasIdsAsStrings) {
   EXPECT_EQ(Dump("/data/wal", {.json = true}), 0);
   const auto json = nlohmann::json::parse(out_.str());
