@@ -167,7 +167,10 @@ int RunProgram(int argc, char** argv) {
   if (command_line.certificates) {
     return Finish("lockd", MakeCertificates(*command_line.certificates));
   }
-  StartLog(command_line.config.log_json, command_line.config.log_level,
+  // A task reads the node's configuration, whose log level must not hide warnings from its operator.
+  const bool is_task = command_line.restore_file || command_line.salvage_file;
+  const std::string& level = command_line.config.log_level;
+  StartLog(command_line.config.log_json, is_task && level == "error" ? "warning" : level,
            command_line.config.node_id);
   SetCheckFailureHandler(LeaveOnBrokenInvariant);
   std::signal(SIGPIPE, SIG_IGN);
@@ -177,7 +180,7 @@ int RunProgram(int argc, char** argv) {
   std::signal(SIGHUP, SIG_IGN);
   RaiseDescriptorLimit();
   for (const std::string& warning : command_line.warnings) LogWarning(warning);
-  if (command_line.restore_file || command_line.salvage_file) {
+  if (is_task) {
     const int exit_status = Finish("lockd", DoTask(command_line));
     FlushLog();
     return exit_status;

@@ -422,7 +422,7 @@ std::string WithVariables(absl::string_view error, const std::vector<EffectiveSe
     const std::string flag = absl::StrCat("--", setting.name);
     const bool is_path_or_address = setting.value.find_first_of("/.:") != std::string::npos;
     if (std::ranges::count(words, flag) > 0 ||
-        (is_path_or_address && absl::StrContains(error, setting.value))) {
+        (is_path_or_address && absl::StrContains(absl::StrCat(" ", error), " " + setting.value))) {
       absl::StrAppend(&message, "; ", flag, " is set by the variable ", variable);
     }
   }

@@ -1,5 +1,6 @@
 #include "server/recovery/restore.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -86,6 +87,16 @@ std::string DelayAdvice(const state::LockDatabase& database, ClusterTime delayed
       "them all, you can end the delay in the new cluster:\n\n"
       "  lockctl unlock --now --through-token ",
       database.last_number(), "\n\n");
+}
+
+// The owner of the parent is probably the node's user, who cannot read what root has written.
+std::string OwnerAdvice(const std::string& directory) {
+  struct stat parent {};
+  if (geteuid() != 0 || stat((directory + "/..").c_str(), &parent) != 0 || parent.st_uid == 0)
+    return "";
+  const std::string owner = absl::StrCat(parent.st_uid, ":", parent.st_gid);
+  return absl::StrCat("The new files belong to root. Unless the node runs as root, first run: ",
+                      ForShell(std::vector<std::string>{"chown", "-R", owner, directory}), "\n");
 }
 
 std::string Report(const Config& config, const std::string& file, const LoadedSnapshot& backup,
@@ -220,6 +231,7 @@ absl::StatusOr<std::string> Restore(storage::FileSystem* file_system, const Conf
     return MakeFailure(Failure::kWriteFailed, status.message());
   }
   return Report(config, file, *backup, old_cluster, delayed_until) + *moved +
+         OwnerAdvice(config.data_dir) +
          StartAdvice(config, backup->database->has_policy(), std::move(start_command));
 }
 

@@ -77,6 +77,12 @@ absl::StatusOr<SnapshotOutline> ReadOutline(File* file, const std::string& path)
                            absl::StrCat(path, " is compressed; pipe it through `", program,
                                         " -d`, and give - as the file"));
       }
+      if (char first = 0; file->Read(0, 1, &first).value_or(size_t{1}) == 0) {
+        return MakeFailure(Failure::kDamaged,
+                           absl::StrCat(path,
+                                        " is empty, so the backup is incomplete or damaged; check "
+                                        "the command that wrote it"));
+      }
       return Damaged(path, outline->damage);
     case SnapshotOutline::State::kUnknownVersion:
       break;

@@ -75,6 +75,11 @@ class PackageTest(OneHostTest):
         self.node.run("ip address add 10.0.0.2/24 dev eth0")
         self.await_shown("StatusText", "node 1 is the leader")
 
+    def test_a_restore_as_root_prints_how_to_correct_the_owner(self):
+        self.node.run("systemctl start lockd; lockctl --timeout 60s snapshot save backup; systemctl stop lockd")
+        self.node.run("lockd restore backup --config /etc/lockd/lockd.conf --move-aside | grep -o 'chown .*' | sh")
+        self.node.run("systemctl start lockd; lockctl --timeout 60s lock job -- true")
+
     def test_a_wrong_setting_is_not_restarted(self):
         self.configure("peer-listen = 127.0.0.1:7420\n")
         self.enable_and_reboot()

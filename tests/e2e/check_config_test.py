@@ -42,7 +42,7 @@ class NewNodeTest(unittest.TestCase):
         return checked
 
     def test_a_variable_that_overrides_the_file_is_named(self):
-        (self.folder / "conf").write_text("data-dir = data\nnode-id = 1\n")
+        (self.folder / "conf").write_text("data-dir = data\nnode-id = 1\nlog-level = error\n")
         with mock.patch.dict(os.environ, LOCKD_DATA_DIR="other", LOCKD_NODE_ID="1"):
             for task in (["--check-config"], ["restore", "missing"]):
                 errors = lockd(self.folder, *self.flags[4:], "--config=conf", *task).stderr

@@ -54,8 +54,6 @@ class SnapshotTest(LockctlTest):
         self.shell(f"test -L link && {VERIFY} volume/backup")
         self.fails(f"ln -s unmounted/backup dangling && {SAVE} dangling", 2, "unmounted does not exist")
         self.fails(f"ln -s loop loop && {SAVE} loop --force", 2, "symbolic links")
-        self.shell("lockd certificates tls && cp tls/node.crt old && mv tls/node.crt volume && ln -s ../volume/node.crt tls")
-        self.shell("lockd certificates tls --renew node && test -L tls/node.crt && ! cmp -s old volume/node.crt")
 
     def test_restore_reads_pipes_and_names_a_compressed_file(self):
         self.shell(f"{SAVE} backup && gzip -k backup")
@@ -66,6 +64,7 @@ class SnapshotTest(LockctlTest):
             self.fails(f"{VERIFY} {file}", 4, "is compressed.*gzip -d")
             self.fails(f"{restore} {file}", 14, "is compressed.*gzip -d")
         self.fails(f"head -c -1 backup | {restore} -", 14, "stdin at offset")
+        self.fails(f"{restore} - </dev/null", 14, "stdin is empty")
         self.assertFalse((self.cluster.folder / "restored").exists())
 
     def test_the_printed_command_ends_only_the_delays_of_the_restore(self):

@@ -2,7 +2,8 @@
 #
 # Each pod reads the backup from `kubectl attach`, so the volumes may be on different machines or in different zones.
 # The pods have the names of the nodes' pods. Kubernetes therefore refuses to create one while its node exists, and
-# cannot start a node with its old data while a waiting or failed restore exists.
+# cannot start a node with its old data while a waiting or failed restore exists. Delete these pods by their label:
+# after the restore, `kubectl delete -f` with this file would restart all nodes at once.
 apiVersion: v1
 kind: List
 items:
