@@ -5,6 +5,7 @@
 #include <ctime>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
@@ -35,8 +36,10 @@ bool LooksLikeInterval(absl::string_view key) {
   for (const absl::string_view word : {"hourly", "daily", "nightly", "weekly", "monthly"}) {
     if (absl::StripPrefix(key, "@") == word) return true;
   }
-  // Durations have no unit for weeks.
-  return key != "0" && ParseDurationMs(absl::StrReplaceAll(key, {{"w", "d"}})).ok();
+  // Durations have no unit for weeks. A date such as 2030011507h is too long for an interval.
+  const int64_t ms =
+      ParseDurationMs(absl::StrReplaceAll(absl::AsciiStrToLower(key), {{"w", "d"}})).value_or(0);
+  return ms > 0 && ms <= kAtLeastMsMax;
 }
 
 }  // namespace

@@ -45,7 +45,7 @@ class OnceTest(LockctlTest):
             for key in keys:
                 self.assertEqual(run(key).expect(doubt).out, "ran\n")
         self.assertEqual(run("24h").expect("an interval").out, "")
-        for key in ("0", "20270101", "2027-01-01", "2027w01", "2027/01/done", "Monday"):
+        for key in ("0", "20270101", "2027010107h", "2027-01-01", "2027w01", "2027/01/done", "Monday"):
             self.assertNotIn("warning", run(key).err)
 
     def failure_markers(self):

@@ -41,7 +41,7 @@ class TablesTest(unittest.TestCase):
         cluster.ask("lock", "jobs/a", "star/*", "--at-least=1h", "--", "true")
         self.assertEqual(cluster.lockctl("list", "jobs/*").stdout, 'no lock is held with the prefix "jobs/*"\n')
         self.assertEqual(cluster.lockctl("jobs", "jobs/").stdout, 'no job has a marker with the prefix "jobs/"\n')
-        for command in ("list", "list --json", "get", "explain", "jobs"):
+        for command in ("list", "list --json", "get", "explain", "jobs", "unlock"):
             self.assertIn("not as a pattern; to find locks, run lockctl list jobs/\n",
                           cluster.lockctl(*command.split(), "jobs/*").stderr)
         for command in ("list", "get"):

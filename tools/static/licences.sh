@@ -8,7 +8,8 @@ build=$1 output=$2 sysroot=${3:-}
 known='/lib(lockd_\w+|c|c_nonshared|m|m-[0-9.]+|mvec|stdc\+\+|gcc|gcc_eh|atomic|absl_\w+|protobuf|ssl|crypto)\.a$'
 libraries=$(grep -h '^LOAD .*\.a$' "$build"/{lockd,lockctl,lockbench,wal_dump}.map)
 if grep -vE "$known" <<<"$libraries" >&2; then
-  echo "licences.sh: the licences of these libraries are unknown; add their packages to this script" >&2
+  echo "licences.sh: the licences of these libraries are unknown; add their packages to this script," \
+    "or configure with -DLOCKD_LINK_ARCHIVES=OFF" >&2
   exit 1
 fi
 

@@ -18,6 +18,7 @@
 #include "protocol/limits.h"
 #include "tools/cli/options.h"
 #include "tools/lockctl/call.h"
+#include "tools/lockctl/commands/doubtful_names.h"
 #include "tools/lockctl/view/unlock_view.h"
 
 namespace lockd::lockctl {
@@ -169,6 +170,7 @@ int UnlockCommand::Run(const Arguments& arguments) const {
   if (!choice.refusal.empty()) {
     std::cerr << "lockctl: nothing was unlocked: " << choice.refusal
               << (choice.ends_with_command ? ConnectionFlags(arguments) : "") << '\n';
+    if (!lock->held) WarnOfPattern(name);
     return choice.exit_status;
   }
 

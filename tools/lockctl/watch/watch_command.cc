@@ -278,6 +278,7 @@ CLI::App& ObserveCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 
 int ObserveCommand::Run(const Arguments& arguments) const {
   const cli::Screen screen = cli::ScreenOf(STDOUT_FILENO);
+  WarnOfPattern(name);
   LeaderChanges leader;
   return FollowEvents(arguments, {.name = name}, [&](const LockEvent& event) -> std::string {
     const std::optional<LockEvent> change = leader.ChangeOf(event);
