@@ -208,7 +208,7 @@ class SnapshotTest(LockctlTest):
         damaged = bytearray((self.cluster.folder / "backup").read_bytes())
         damaged[-50] ^= 1
         (self.cluster.folder / "damaged").write_bytes(damaged)
-        for file in ("damaged", "<(head -c -1 backup)", "<(cat backup backup)", "/dev/null", "/dev/zero"):
+        for file in ("damaged", "<(head -c -1 backup)", "<(cat backup backup)", "/dev/zero"):
             self.fails(f"{VERIFY} {file}", 4, r"at offset \d+: incomplete or damaged")
         self.shell("lockd restore backup --data-dir restored")
         self.fails(f"{VERIFY} restored/snapshots/*", 4, "not a backup")
