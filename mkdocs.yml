@@ -69,6 +69,7 @@ nav:
       - reference/exit-statuses.md
       - reference/metrics.md
       - reference/limits.md
+      - reference/jobs.md
       - reference/clients.md
       - reference/operations.md
       - reference/older-upgrades.md
