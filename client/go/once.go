@@ -18,7 +18,7 @@ const (
 )
 
 var (
-	intervalKey = regexp.MustCompile(`^(([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly))$`)
+	intervalKey = regexp.MustCompile(`^(([0-9]{1,5}(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly))$`)
 	markerInKey = regexp.MustCompile(`(?:^|/)(done/|failed/)`)
 )
 

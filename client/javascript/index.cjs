@@ -611,7 +611,7 @@ var KEEP_MS_MAX = 31 * 24 * 3600 * 1e3;
 var EARLY_MS_MAX = 500;
 var PROBE_MS = 1e4;
 var STALE_PROBE_MS = PROBE_MS + 1e3;
-var INTERVAL = /^(([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly))$/;
+var INTERVAL = /^(([0-9]{1,5}(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly))$/;
 var unusedLocks = /* @__PURE__ */ new WeakSet();
 function periodOf({ everyMs, period, keepMs }, now) {
   check(

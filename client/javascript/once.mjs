@@ -1,4 +1,4 @@
-// Runs a job once for each period. docs/scheduled-jobs.md describes the protocol, which all clients share.
+// Runs a job once for each period. docs/reference/jobs.md describes the protocol, which all clients share.
 import {setTimeout as sleep} from "node:timers/promises";
 import {failure, stopwatch} from "./lockd.mjs";
 import {HOLD_OPTIONS, check, checkOptions, refuseGenerator} from "./request.mjs";
@@ -12,7 +12,7 @@ const EARLY_MS_MAX = 500;
 // A probe is a lease of its own. If its caller dies or its release fails, it blocks the marker until this maximum hold ends.
 const PROBE_MS = 10_000;
 const STALE_PROBE_MS = PROBE_MS + 1000;
-const INTERVAL = /^(([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly))$/;
+const INTERVAL = /^(([0-9]{1,5}(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly))$/;
 
 /** @type {WeakSet<Lock>} the locks whose job has not started */
 export const unusedLocks = new WeakSet();

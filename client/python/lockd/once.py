@@ -13,7 +13,7 @@ _KEEP_MAX = 31 * 24 * 3600
 _KEEP_PERIODS = 3
 # Schedulers can fire early. A call this close to the next period, and in the last tenth of its own, belongs to the next one.
 _EARLY_MS_MAX = 500
-_INTERVAL = r"([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly)"
+_INTERVAL = r"([0-9]{1,5}(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly)"
 _WARNED: dict[str, object] = {}  # by the suspect part of a key, because the rest changes with each period
 
 

@@ -19,7 +19,7 @@ public final class Once {
   private static final int KEEP_PERIODS = 3;
   private static final long EARLY_MS_MAX = 500;
   private static final Pattern INTERVAL =
-      Pattern.compile("([0-9]+(\\.[0-9]+)?(ms|s|m|h|d|w))++|@?(hourly|daily|nightly|weekly|monthly)");
+      Pattern.compile("([0-9]{1,5}(\\.[0-9]+)?(ms|s|m|h|d|w))++|@?(hourly|daily|nightly|weekly|monthly)");
   private static final Pattern MARKER_PART = Pattern.compile("(?:^|/)(done/|failed/)");
   /** Has only the suspect part of each key, because the rest changes with each period. */
   private static final Set<String> WARNED = ConcurrentHashMap.newKeySet();
