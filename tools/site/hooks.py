@@ -128,7 +128,9 @@ def on_files(files: Files, config: Any) -> Files:
     for path in sorted((GENERATED / "cpp-reference").rglob("*.*")):
         add(files, config, GENERATED, str(path.relative_to(GENERATED)))
     for source, name in ROOT_PAGES.items():
-        files.get_file_from_path(add(files, config, ROOT, name)).abs_src_path = str(ROOT / source)
+        page = files.get_file_from_path(add(files, config, ROOT, name))
+        assert page is not None
+        page.abs_src_path = str(ROOT / source)
     for name in ("site/icon.svg", "site/manual.css"):
         add(files, config, ROOT / "tools", name)
     return files
