@@ -8,7 +8,7 @@ from lease_test import Relay
 from lockctl_runs import LockctlTest, run_side_by_side
 from lockd.core import wire
 from lockd.lock_pb2 import OpenSessionReply, OpenSessionRequest
-from nodes import TIMEOUT
+from nodes import TIMEOUT, eventually
 
 
 class DelayingRelay(Relay):
@@ -110,13 +110,13 @@ class OpenTest(LockctlTest):
         self.assertIn(run.out.strip(), ("expired", "disconnected"))
 
     def test_the_release_of_a_lease_takes_one_commit(self) -> None:
-        commits = []
-        for _ in range(3):  # The cluster may write an entry of its own meanwhile.
+        def commits() -> int:
             self.cluster.ask("acquire", "a", "--lease-file=lease", "--ttl=10m")
             before = int(self.read("status")[0]["applied_index"])
             self.cluster.ask("release", "--lease-file=lease")
-            commits.append(int(self.read("status")[0]["applied_index"]) - before)
-        self.assertEqual(min(commits), 1)
+            return int(self.read("status")[0]["applied_index"]) - before
+
+        self.assertTrue(eventually(lambda: commits() == 1))  # The cluster may write an entry of its own meanwhile.
 
 
 if __name__ == "__main__":
