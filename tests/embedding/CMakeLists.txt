@@ -14,3 +14,4 @@ add_dependencies(embedding_test lockd lockctl lockbench wal_dump lockd_client_li
 # Builds program/with_fake_cluster.cc, with clang too.
 lockd_python_test(installed e2e-slow NEEDS clang++-14)
 set_property(TEST embedding/installed APPEND PROPERTY ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER}")
+set_property(TEST embedding/installed PROPERTY TIMEOUT 1200)
