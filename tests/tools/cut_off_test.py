@@ -7,7 +7,8 @@ from nodes import Cluster, eventually
 
 # The grace ends the session for lockctl. A node that was killed sees no connection close, and keeps it for the TTL.
 SOON_LOST = ("--ttl=10m", "--grace=8s")
-JOB = ("-c", "trap 'echo stopped; exit 0' TERM; echo previous=$LOCKD_PREVIOUS; sleep 600 & wait")
+# The child prints, because it would miss a TERM that came before it had reset the shell's trap.
+JOB = ("-c", "trap 'echo stopped; exit 0' TERM; (echo previous=$LOCKD_PREVIOUS; exec sleep 600) & wait")
 
 
 class CutOffTest(LockctlTest):

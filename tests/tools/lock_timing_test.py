@@ -115,7 +115,7 @@ class LockTimingTest(LockctlTest):
         self.assertTrue(eventually(has_close_renewals))
 
     def test_max_hold_leaves_time_to_clean_up(self) -> None:
-        script = "trap 'sleep 1; echo cleaned; exit 0' TERM; echo up; sleep 300 & wait"
+        script = "trap 'sleep 1; echo cleaned; exit 0' TERM; (echo up; exec sleep 300) & wait"
         holder = self.start("lock", "a", "--ttl=2m", "--grace=10s", "--max-hold=8s", "--kill-after=5s", "--", "sh", "-c", script)
         holder.expect("up\n")
         self.start("lock", "a", *STEADY, *PREVIOUS).expect("previous=max_hold")
