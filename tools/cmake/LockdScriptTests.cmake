@@ -44,9 +44,14 @@ function(lockd_use_python_helpers test)
     "PYTHONPATH=${path};PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
 endfunction()
 
-# lockd_python_test(NAME LABEL ARGUMENT... [NEEDS need...]): NAME_test.py of this folder.
-function(lockd_python_test name label)
-  cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME folder)
-  lockd_script_test(${folder}/${name} ${label} /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${ARGN})
-  lockd_use_python_helpers(${folder}/${name})
+# lockd_python_test([FOLDER/]NAME LABEL ARGUMENT... [NEEDS need...]): runs FOLDER/NAME_test.py. ctest calls it GROUP/NAME.
+# GROUP is the variable test_group, or else the name of the folder whose CMakeLists.txt declares the test.
+function(lockd_python_test path label)
+  if(NOT test_group)
+    cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME test_group)
+  endif()
+  cmake_path(GET path FILENAME name)
+  cmake_path(ABSOLUTE_PATH path NORMALIZE)
+  lockd_script_test(${test_group}/${name} ${label} /usr/bin/python3 ${path}_test.py ${ARGN})
+  lockd_use_python_helpers(${test_group}/${name})
 endfunction()

@@ -506,22 +506,16 @@ def no_machine_path(tree: Tree) -> Findings:
 
 @rule
 def listed_in_cmake(tree: Tree) -> Findings:
-    """Every .cc and .proto is listed in the CMakeLists.txt of its folder or of one above: a file that
+    """Every .cc and .proto is listed in a CMakeLists.txt, by its path from there: a file that
     nothing compiles is a lie. Headers follow their .cc, or are compiled alone (check_headers)."""
+    listed = {
+        os.path.normpath(os.path.join(os.path.dirname(cmake.path), name))
+        for cmake in tree.files.values()
+        if os.path.basename(cmake.path) == "CMakeLists.txt"
+        for name in re.findall(r"[\w.][\w./-]*\.(?:cc|proto)\b", cmake.text)
+    }
     for file in tree.files.values():
-        if not file.path.endswith((".cc", ".proto")):
-            continue
-        folder = os.path.dirname(file.path)
-        listed = False
-        while not listed:
-            cmake = tree.files.get(f"{folder}/CMakeLists.txt" if folder else "CMakeLists.txt")
-            name = file.path[len(folder) + 1 :] if folder else file.path
-            pattern = r"(^|[\s(\"/])" + re.escape(name) + r"($|[\s)\"])"
-            listed = cmake is not None and re.search(pattern, cmake.text) is not None
-            if not folder:
-                break
-            folder = os.path.dirname(folder)
-        if not listed:
+        if file.path.endswith((".cc", ".proto")) and file.path not in listed:
             yield file.path, 1, "not listed in any CMakeLists.txt"
 
 
