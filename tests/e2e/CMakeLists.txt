@@ -13,7 +13,7 @@ add_dependencies(e2e_test lockd lockctl e2e_holder)
 # What operators do, and the examples.
 set(promtool ${PROJECT_SOURCE_DIR}/build/prometheus/usr/bin/promtool)  # from Debian's package, which is only unpacked
 set(sources backup_test.cc examples_test.cc exit_status_test.cc hand_over_test.cc lockctl_watch_test.cc membership_test.cc
-  restore_drill_test.cc restore_test.cc secure_cluster_test.cc service_test.cc simple_client_test.cc upgrade_test.cc)
+  restore_drill_test.cc restore_test.cc secure_cluster_test.cc service_test.cc ../client/examples/simple_client_test.cc upgrade_test.cc)
 lockd_require(can_run operations_test/Prometheus e2e-extra ${promtool})
 if(can_run)
   list(APPEND sources prometheus_test.cc)
@@ -27,7 +27,7 @@ target_compile_definitions(operations_test PRIVATE LOCKD_PROMTOOL="${promtool}"
 add_dependencies(operations_test lockd lockctl wal_dump e2e_crowd lockd_examples python_messages)
 
 # Hostile clients, limits, and failing disks and networks.
-set(sources hostile_bytes_test.cc hostile_flood_test.cc hostile_test.cc limits_test.cc reach_test.cc snapshot_test.cc
+set(sources hostile_bytes_test.cc hostile_flood_test.cc hostile_test.cc limits_test.cc ../client/session/link/reach_test.cc snapshot_test.cc
   turn_time_test.cc)
 if(NOT LOCKD_SANITIZE)  # A sanitizer must be the first library in a process, and so must the shim.
   list(APPEND sources disk_trouble_test.cc)
@@ -69,7 +69,7 @@ lockd_python_test(large_state e2e-slow)
 lockd_python_test(renewal e2e-slow)
 lockd_python_test(certificates e2e-slow NEEDS openssl)
 lockd_python_test(web_routes e2e-extra)
-lockd_python_test(client_tls e2e-extra)
+lockd_python_test(../client/net/client_tls e2e-extra)
 lockd_python_test(repair e2e-extra)
 lockd_python_test(log_format e2e-slow)
 lockd_python_test(problems e2e-slow)
@@ -86,7 +86,7 @@ endif()
 
 # The client in Python, with messages that are made for it.
 set(python_folder ${PROJECT_BINARY_DIR}/python)
-set(python_sources ${PROJECT_SOURCE_DIR}/client/examples/python/lockd_client.py ${CMAKE_CURRENT_SOURCE_DIR}/simple_client.py)
+set(python_sources ${PROJECT_SOURCE_DIR}/client/examples/python/lockd_client.py ${CMAKE_CURRENT_SOURCE_DIR}/../client/examples/simple_client.py)
 add_custom_command(OUTPUT ${python_folder}/protocol/lock_pb2.py VERBATIM
   COMMAND ${CMAKE_COMMAND} -E make_directory ${python_folder}
   COMMAND ${CMAKE_COMMAND} -E copy ${python_sources} ${python_folder}

@@ -16,8 +16,8 @@
 
 #include <lockd/async_election.h>
 #include <lockd/timer.h>
-#include "tests/client/testing/blocking_fixture.h"
-#include "tests/client/testing/captured_stderr.h"
+#include "tests/client/blocking_fixture.h"
+#include "tests/client/captured_stderr.h"
 
 namespace lockd {
 namespace {

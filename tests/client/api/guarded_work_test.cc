@@ -7,8 +7,8 @@
 #include <lockd/leader_election.h>
 #include <lockd/run_once.h>
 #include <lockd/run_while_held.h>
-#include "tests/client/testing/blocking_fixture.h"
-#include "tests/client/testing/captured_stderr.h"
+#include "tests/client/blocking_fixture.h"
+#include "tests/client/captured_stderr.h"
 
 namespace lockd {
 namespace {

@@ -1,5 +1,5 @@
 # The shared C library, as other programs use it. Those are built without sanitizers, and cannot load a library with them.
-# tests/client/testing/c_api_test.cc tests the calls, with sanitizers too.
+# tests/client/c/c_api_test.cc tests the calls, with sanitizers too.
 if(LOCKD_SANITIZE)
   return()
 endif()

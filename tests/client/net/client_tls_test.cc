@@ -1,4 +1,4 @@
-// Tests which credentials a client chooses. tests/e2e/client_tls_test.py uses real nodes.
+// Tests which credentials a client chooses. tests/client/net/client_tls_test.py uses real nodes.
 #include "client/net/client_tls.h"
 
 #include <cstdlib>

@@ -20,8 +20,8 @@
 #include <lockd/lockable.h>
 #include "protocol/base/text.h"
 #include "protocol/net/socket_poller.h"
+#include "tests/client/captured_stderr.h"
 #include "tests/client/loopback_node.h"
-#include "tests/client/testing/captured_stderr.h"
 
 namespace lockd {
 namespace {

@@ -16,7 +16,7 @@
 #include <lockd/lockable.h>
 #include <lockd/multi_lock.h>
 #include <lockd/testing/fake_cluster.h>
-#include "tests/client/testing/captured_stderr.h"
+#include "tests/client/captured_stderr.h"
 
 namespace lockd {
 namespace {

@@ -6,7 +6,7 @@
 #include <lockd/lockd.h>
 #include "absl/strings/str_join.h"
 #include "client/c/arguments.h"
-#include "tests/client/testing/blocking_fixture.h"
+#include "tests/client/blocking_fixture.h"
 #include "tests/support/setting_cases.h"
 
 namespace lockd {

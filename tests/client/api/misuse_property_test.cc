@@ -31,7 +31,7 @@
 #include <lockd/multi_lock.h>
 #include <lockd/testing/fake_cluster.h>
 #include "protocol/base/random.h"
-#include "tests/client/testing/section_oracle.h"
+#include "tests/client/api/section_oracle.h"
 
 namespace lockd {
 namespace {

@@ -25,7 +25,7 @@
 #include <lockd/multi_lock.h>
 #include <lockd/run_once.h>
 #include <lockd/run_while_held.h>
-#include "tests/client/testing/blocking_fixture.h"
+#include "tests/client/blocking_fixture.h"
 
 // Two programs that print all enums as numbers.
 namespace prints_to_any_stream {

@@ -15,7 +15,7 @@
 #include <lockd/leader_election.h>
 #include <lockd/lockable.h>
 #include <lockd/run_once.h>
-#include "tests/client/testing/blocking_fixture.h"
+#include "tests/client/blocking_fixture.h"
 
 namespace lockd {
 namespace {

@@ -19,8 +19,8 @@
 #include <lockd/lockable.h>
 #include <lockd/multi_lock.h>
 #include "protocol/base/random.h"
-#include "tests/client/testing/blocking_fixture.h"
-#include "tests/client/testing/captured_stderr.h"
+#include "tests/client/blocking_fixture.h"
+#include "tests/client/captured_stderr.h"
 
 namespace lockd {
 namespace {

@@ -19,7 +19,7 @@
 #include <lockd/client.h>
 #include <lockd/lockable.h>
 #include <lockd/multi_lock.h>
-#include "tests/client/testing/blocking_fixture.h"
+#include "tests/client/blocking_fixture.h"
 
 namespace lockd {
 namespace {

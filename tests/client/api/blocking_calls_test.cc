@@ -18,7 +18,7 @@
 #include <lockd/lockable.h>
 #include <lockd/run_once.h>
 #include <lockd/run_while_held.h>
-#include "tests/client/testing/blocking_fixture.h"
+#include "tests/client/blocking_fixture.h"
 
 namespace lockd {
 namespace {

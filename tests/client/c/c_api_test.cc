@@ -15,7 +15,7 @@
 
 #include <lockd/lockd.h>
 #include "absl/strings/str_join.h"
-#include "tests/client/testing/blocking_fixture.h"
+#include "tests/client/blocking_fixture.h"
 
 namespace lockd {
 namespace {

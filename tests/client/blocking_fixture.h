@@ -1,6 +1,6 @@
 // A FakeCluster with a BlockingClient under test, and a second client that observes and competes.
-#ifndef LOCKD_TESTS_CLIENT_TESTING_BLOCKING_FIXTURE_H_
-#define LOCKD_TESTS_CLIENT_TESTING_BLOCKING_FIXTURE_H_
+#ifndef LOCKD_TESTS_CLIENT_BLOCKING_FIXTURE_H_
+#define LOCKD_TESTS_CLIENT_BLOCKING_FIXTURE_H_
 
 #include <gtest/gtest.h>
 
@@ -52,4 +52,4 @@ class BlockingFixture : public ::testing::Test {
 
 }  // namespace lockd
 
-#endif  // LOCKD_TESTS_CLIENT_TESTING_BLOCKING_FIXTURE_H_
+#endif  // LOCKD_TESTS_CLIENT_BLOCKING_FIXTURE_H_

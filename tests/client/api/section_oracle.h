@@ -1,7 +1,7 @@
 // SectionOracle records the critical sections of a random program, and checks them against the
 // promise of the client: no code runs without its lock, unless the loss has been reported.
-#ifndef LOCKD_TESTS_CLIENT_TESTING_SECTION_ORACLE_H_
-#define LOCKD_TESTS_CLIENT_TESTING_SECTION_ORACLE_H_
+#ifndef LOCKD_TESTS_CLIENT_API_SECTION_ORACLE_H_
+#define LOCKD_TESTS_CLIENT_API_SECTION_ORACLE_H_
 
 #include <gtest/gtest.h>
 
@@ -99,4 +99,4 @@ class SectionOracle {
 
 }  // namespace lockd
 
-#endif  // LOCKD_TESTS_CLIENT_TESTING_SECTION_ORACLE_H_
+#endif  // LOCKD_TESTS_CLIENT_API_SECTION_ORACLE_H_

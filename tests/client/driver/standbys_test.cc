@@ -12,7 +12,7 @@
 
 #include <lockd/client.h>
 #include <lockd/testing/fake_cluster.h>
-#include "tests/client/testing/watched_environment.h"
+#include "tests/client/watched_environment.h"
 
 namespace lockd {
 namespace {

@@ -1,8 +1,8 @@
 // WatchedEnvironment records the connections that the clients of a FakeCluster make.
 //
 // Threading: the thread that drives the clients.
-#ifndef LOCKD_TESTS_CLIENT_TESTING_WATCHED_ENVIRONMENT_H_
-#define LOCKD_TESTS_CLIENT_TESTING_WATCHED_ENVIRONMENT_H_
+#ifndef LOCKD_TESTS_CLIENT_WATCHED_ENVIRONMENT_H_
+#define LOCKD_TESTS_CLIENT_WATCHED_ENVIRONMENT_H_
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -98,4 +98,4 @@ class WatchedEnvironment final : public client::Environment {
 
 }  // namespace lockd
 
-#endif  // LOCKD_TESTS_CLIENT_TESTING_WATCHED_ENVIRONMENT_H_
+#endif  // LOCKD_TESTS_CLIENT_WATCHED_ENVIRONMENT_H_

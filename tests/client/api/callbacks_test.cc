@@ -18,7 +18,7 @@
 
 #include <lockd/cached_lock.h>
 #include <lockd/client.h>
-#include "tests/client/testing/blocking_fixture.h"
+#include "tests/client/blocking_fixture.h"
 
 namespace lockd {
 namespace {

@@ -1,6 +1,6 @@
 // Collects what the process writes to stderr while this object exists.
-#ifndef LOCKD_TESTS_CLIENT_TESTING_CAPTURED_STDERR_H_
-#define LOCKD_TESTS_CLIENT_TESTING_CAPTURED_STDERR_H_
+#ifndef LOCKD_TESTS_CLIENT_CAPTURED_STDERR_H_
+#define LOCKD_TESTS_CLIENT_CAPTURED_STDERR_H_
 
 #include <fcntl.h>
 #include <sys/mman.h>
@@ -41,4 +41,4 @@ class CapturedStderr {
 
 }  // namespace lockd
 
-#endif  // LOCKD_TESTS_CLIENT_TESTING_CAPTURED_STDERR_H_
+#endif  // LOCKD_TESTS_CLIENT_CAPTURED_STDERR_H_
