@@ -109,11 +109,11 @@ job_java() {
 job_http() {
   tools/install_packages http
   build_programs
-  tests/http_api/run conformance
-  tests/http_api/run nginx
-  tests/http_api/run haproxy
-  tests/http_api/run newest
-  tests/http_api/run next
+  tests/client/javascript/run conformance
+  tests/client/javascript/run nginx
+  tests/client/javascript/run haproxy
+  tests/client/javascript/run newest
+  tests/client/javascript/run next
 }
 
 # The Python client under Celery and gunicorn, and on the newest interpreter.

@@ -41,7 +41,7 @@ stage_go() { tests/client/go/run; }
 
 stage_java() { client/java/build.sh --test; }
 
-stage_http() { tests/http_api/run; }
+stage_http() { tests/client/javascript/run; }
 
 # Runs a test with the conformance adapters of all languages. The stages go and java have built theirs.
 test_with_adapters() {

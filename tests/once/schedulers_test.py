@@ -1,6 +1,7 @@
 """Runs the guides' recipes for APScheduler, robfig/cron, Quartz and Spring in real time, against a node.
 
-Each recipe is changed to fire every second, or to have missed firings. year_test.py checks the schedules, and tests/http_api runs node-cron.
+Each recipe is changed to fire every second, or to have missed firings. year_test.py checks the schedules, and
+tests/client/javascript runs node-cron.
 """
 import os
 import re

@@ -92,17 +92,17 @@ def measure(caller: Any, load: Load, seconds: float) -> list[float]:
 
 
 def run_case(name: str, options: argparse.Namespace) -> bool:
-    import api  # It reads LOCKD_BIN on import.
+    import http_api  # It reads LOCKD_BIN on import.
 
     scope = unittest.TestCase()
     try:
         # Ten times the default number of waiters would need too many descriptors.
         limit = options.waiters if name not in ("lists", "bodies") else 8192
-        cluster = api.Cluster(scope, 3, f"--api-connections-max={limit}")
+        cluster = http_api.Cluster(scope, 3, f"--api-connections-max={limit}")
         for process in cluster.nodes.values():
             resource.prlimit(process.pid, resource.RLIMIT_DATA, (MEMORY_BYTES, MEMORY_BYTES))
         node = cluster.roles()[name == "follower"]
-        caller = api.Caller(scope, cluster.apis[node])
+        caller = http_api.Caller(scope, cluster.apis[node])
         caller.hold(name="busy", ttl_ms=3_600_000)
         for first in range(0, 1024, 32):
             caller.hold(locks=[{"name": f"{number:01024}"} for number in range(first, first + 32)], ttl_ms=3_600_000)
@@ -137,7 +137,7 @@ def main() -> int:
     if min(options.seconds, options.waiters) < 1 or not (options.bin / "lockd").is_file():
         parser.error("expected positive numbers, and a folder that contains lockd, such as build/release/bin")
     os.environ["LOCKD_BIN"] = str(options.bin.resolve())
-    sys.path += [str(ROOT / folder) for folder in ("client/python", "tests/support/python", "tests/http_api")]
+    sys.path += [str(ROOT / folder) for folder in ("client/python", "tests/support/python")]
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     passed = [run_case(name, options) for name in options.only or cases]
     return 0 if all(passed) else 1

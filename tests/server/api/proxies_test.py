@@ -3,7 +3,7 @@ import signal
 import ssl
 import unittest
 
-from api import ApiTest, Caller, SecureCluster
+from http_api import ApiTest, Caller, SecureCluster
 from http_proxies import HttpProxy, TcpBalancer
 from nodes import eventually, free_address
 

@@ -4,10 +4,10 @@ import unittest
 from collections.abc import Callable
 from pathlib import Path
 
-from api import ApiTest, Cluster
+from http_api import ApiTest, Cluster
 from nodes import TIMEOUT
 
-PACKAGE = Path(__file__).resolve().parents[2] / "client/javascript/index.mjs"
+PACKAGE = Path(__file__).resolve().parents[3] / "client/javascript/index.mjs"
 ROUNDS = 9
 
 

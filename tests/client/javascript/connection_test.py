@@ -4,10 +4,10 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from api import SecureCluster
+from http_api import SecureCluster
 from nodes import TIMEOUT
 
-PROJECT = Path(__file__).resolve().parents[2] / "build/js/project"
+PROJECT = Path(__file__).resolve().parents[3] / "build/js/project"
 
 
 class Connection(unittest.TestCase):

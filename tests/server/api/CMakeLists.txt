@@ -1,4 +1,5 @@
-# The tests that need Node.js are steps of the script `run`.
+# The other tests that need Node.js are steps of tests/client/javascript/run. The C++ tests are part of net_test.
+set(test_group http_api)
 lockd_python_test(leases e2e-extra)
 lockd_python_test(lease_options e2e-extra)
 lockd_python_test(withdrawals e2e-extra)

@@ -11,7 +11,7 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from api import Cluster
+from http_api import Cluster
 from nodes import TIMEOUT, Node, free_address
 
 PROJECT = Path(sys.argv.pop(1)).resolve()

@@ -4,7 +4,7 @@ import resource
 import time
 import unittest
 
-from api import ApiTest, Caller, Cluster
+from http_api import ApiTest, Caller, Cluster
 
 MIB = 1 << 20
 BUDGET = 64 * MIB

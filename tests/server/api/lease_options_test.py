@@ -2,7 +2,7 @@
 import json
 import unittest
 
-from api import LONG_MS, ApiTest, Cluster, SharedClusterTest, new_secret
+from http_api import LONG_MS, ApiTest, Cluster, SharedClusterTest, new_secret
 
 
 class OptionsTest(SharedClusterTest):

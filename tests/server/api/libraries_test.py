@@ -6,10 +6,10 @@ import unittest
 from pathlib import Path
 
 import requests
-from api import LONG_MS, ApiTest, Cluster
+from http_api import LONG_MS, ApiTest, Cluster
 from nodes import TIMEOUT
 
-MODULES = Path(__file__).resolve().parents[2] / "build/js/node_modules"
+MODULES = Path(__file__).resolve().parents[3] / "build/js/node_modules"
 
 # Prints a line after each change, and reconnects only when the test sends a line.
 WATCHER = """

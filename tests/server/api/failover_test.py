@@ -3,7 +3,7 @@ import signal
 import time
 import unittest
 
-from api import ApiTest, Cluster, new_secret
+from http_api import ApiTest, Cluster, new_secret
 
 
 class Failover(ApiTest):

@@ -8,7 +8,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import lockd
-from api import LONG_MS, SharedClusterTest, new_secret
+from http_api import LONG_MS, SharedClusterTest, new_secret
 from nodes import TIMEOUT, eventually
 
 # For each mode, the modes that may hold the lock at the same time, as in docs/concepts.md.

@@ -7,7 +7,7 @@ import tempfile
 import unittest
 from urllib.parse import quote
 
-from api import Caller, Cluster, SharedClusterTest
+from http_api import Caller, Cluster, SharedClusterTest
 from nodes import BIN, TIMEOUT, free_address
 
 # These depend on the moment of the read.

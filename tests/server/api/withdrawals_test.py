@@ -4,7 +4,7 @@ import socket
 import time
 import unittest
 
-from api import LONG_MS, ApiTest, Caller, Cluster, Connection, SharedClusterTest, new_secret
+from http_api import LONG_MS, ApiTest, Caller, Cluster, Connection, SharedClusterTest, new_secret
 
 ABSENT_AFTER_S = 1.5  # with a margin
 

@@ -6,10 +6,10 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from api import Cluster, SharedClusterTest
+from http_api import Cluster, SharedClusterTest
 from nodes import TIMEOUT, free_address
 
-EXAMPLE = Path(__file__).resolve().parents[2] / "client/examples/javascript/lockd.mjs"
+EXAMPLE = Path(__file__).resolve().parents[3] / "client/examples/javascript/lockd.mjs"
 TWO_ADDRESSES = """
     import dns from "node:dns";
     const {lookup} = dns, addresses = ["127.0.0.2", "127.0.0.1"].map((address) => ({address, family: 4}));

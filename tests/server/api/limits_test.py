@@ -4,7 +4,7 @@ import json
 import time
 import unittest
 
-from api import ApiTest, Cluster, SharedClusterTest
+from http_api import ApiTest, Cluster, SharedClusterTest
 from nodes import TIMEOUT
 
 BODY_MAX = 64 * 1024

@@ -5,10 +5,10 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from api import ApiTest, SecureCluster, new_secret
+from http_api import ApiTest, SecureCluster, new_secret
 
 FOLDER = Path(__file__).resolve().parent
-DOCUMENT = json.loads((FOLDER.parents[1] / "server/api/openapi.json").read_text())
+DOCUMENT = json.loads((FOLDER.parents[2] / "server/api/openapi.json").read_text())
 OPERATIONS = {operation["operationId"]: (method.upper(), path, operation)
               for path, methods in DOCUMENT["paths"].items() for method, operation in methods.items()}
 JSON = "application/json"

@@ -4,11 +4,11 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from api import Cluster, SecureCluster
+from http_api import Cluster, SecureCluster
 from forwarder import Forwarder
 from nodes import TIMEOUT
 
-PROJECT = Path(__file__).resolve().parents[2] / "build/js/project"
+PROJECT = Path(__file__).resolve().parents[3] / "build/js/project"
 HEAD = """
     import assert from "node:assert/strict"; import dns from "node:dns"; import {once} from "node:events"; import fs from "node:fs";
     import {setTimeout as sleep} from "node:timers/promises"; import {Client} from "lockd-client"; import {Agent} from "undici";

@@ -5,7 +5,7 @@ import ssl
 import unittest
 
 import pki
-from api import ApiTest, Caller, Cluster, SecureCluster, new_secret
+from http_api import ApiTest, Caller, Cluster, SecureCluster, new_secret
 from nodes import eventually
 
 

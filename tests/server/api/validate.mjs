@@ -4,7 +4,7 @@ import {createRequire} from "node:module";
 import {json} from "node:stream/consumers";
 import {pathToFileURL} from "node:url";
 
-const load = createRequire(new URL("../../build/js/", import.meta.url));
+const load = createRequire(new URL("../../../build/js/", import.meta.url));
 const {Validator} = await import(pathToFileURL(load.resolve("@seriousme/openapi-schema-validator")).href);
 const Ajv = load("ajv/dist/2020");
 

@@ -12,11 +12,11 @@ import time
 import unittest
 from pathlib import Path
 
-from api import ApiTest, Cluster
+from http_api import ApiTest, Cluster
 from nodes import BIN
 
 BLOCKED_S_MAX = 15
-MODULE = Path(__file__).resolve().parents[2] / "client/examples/javascript/lockd.mjs"
+MODULE = Path(__file__).resolve().parents[3] / "client/examples/javascript/lockd.mjs"
 PROGRAM = f"""
 import {{withLock}} from "{MODULE.as_uri()}";
 const [endpoints, names] = JSON.parse(process.argv[1]);

@@ -7,7 +7,7 @@ import subprocess
 import sys
 import unittest
 
-from api import SecureCluster
+from http_api import SecureCluster
 from nodes import TIMEOUT, free_address
 
 PROJECT, *UNDICIS = sys.argv[1:]

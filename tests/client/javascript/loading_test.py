@@ -9,7 +9,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from api import Cluster
+from http_api import Cluster
 from nodes import TIMEOUT
 
 PROJECT = Path(sys.argv.pop(1)).resolve()

@@ -3,7 +3,7 @@ import gzip
 import json
 import unittest
 
-from api import ApiTest, Caller, Cluster, SecureCluster
+from http_api import ApiTest, Caller, Cluster, SecureCluster
 
 
 class Standards(ApiTest):

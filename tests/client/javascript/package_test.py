@@ -6,11 +6,11 @@ import tarfile
 import unittest
 from pathlib import Path
 
-from api import Cluster, SharedClusterTest
+from http_api import Cluster, SharedClusterTest
 from nodes import TIMEOUT, free_address
 from setting_cases import setting_cases
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 MODULES = ROOT / "build/js/node_modules"  # The project finds node-cron and Node's types here.
 PROJECT = ROOT / "build/js/project"
 
