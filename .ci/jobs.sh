@@ -196,7 +196,7 @@ job_upgrades() {
 job_browser() {
   tools/install_packages browser
   build_programs
-  python_test tests/e2e/web_ui_test.py
+  python_test tests/server/http/page/web_ui_test.py
 }
 
 job_compare() {

@@ -1,3 +1,4 @@
+# Tests with real nodes. Those with one subject are filed under it, and those of the whole cluster are in this folder.
 lockd_program(e2e_holder SOURCES holder_main.cc DEPS lockd_client)
 lockd_program(e2e_crowd SOURCES crowd_main.cc DEPS lockd_client)
 
@@ -5,7 +6,7 @@ lockd_test_library(lockd_e2e SOURCES load.cc raw_connection.cc DEPS lockd_test_c
 
 # Locks, sessions and failover.
 lockd_test(e2e_test LABEL e2e TIMEOUT 300
-  SOURCES client_death_test.cc cluster_test.cc http_test.cc lock_kinds_test.cc log_test.cc watch_test.cc
+  SOURCES client_death_test.cc cluster_test.cc ../server/http/http_test.cc lock_kinds_test.cc ../server/logging/log_test.cc watch_test.cc
   DEPS lockd_e2e
   SLOW "*.Slow*:ClientDeath.WithADisconnect*:ThreeNodes.Killing*:ThreeNodes.ALeader*:ThreeNodes.AnOrderly*:ThreeNodes.AWiped*:ThreeNodes.ASuspended*")
 add_dependencies(e2e_test lockd lockctl e2e_holder)
@@ -13,10 +14,10 @@ add_dependencies(e2e_test lockd lockctl e2e_holder)
 # What operators do, and the examples.
 set(promtool ${PROJECT_SOURCE_DIR}/build/prometheus/usr/bin/promtool)  # from Debian's package, which is only unpacked
 set(sources backup_test.cc examples_test.cc exit_status_test.cc hand_over_test.cc lockctl_watch_test.cc membership_test.cc
-  restore_drill_test.cc restore_test.cc secure_cluster_test.cc service_test.cc ../client/examples/simple_client_test.cc upgrade_test.cc)
+  restore_drill_test.cc restore_test.cc ../protocol/tls/secure_cluster_test.cc ../server/service_test.cc ../client/examples/simple_client_test.cc upgrade_test.cc)
 lockd_require(can_run operations_test/Prometheus e2e-extra ${promtool})
 if(can_run)
-  list(APPEND sources prometheus_test.cc)
+  list(APPEND sources ../server/http/prometheus_test.cc)
 endif()
 set(slow ExitStatus.* HandOver.Planned* HandOver.TheDeath* HandOver.ToANode* HandOver.ALeaderThat* RestoreCluster.Twice*
   RestoreCluster.RunsOn* RestoreCluster.WhatOne* SecureCrowd.* SecureMove.* SlowBackup.* WatchOfThreeNodes.*)
@@ -35,7 +36,7 @@ if(NOT LOCKD_SANITIZE)  # A sanitizer must be the first library in a process, an
   if(can_run)
     list(APPEND sources lost_packets_test.cc machines.cc silence_runs_test.cc)
   endif()
-  lockd_python_test(own_machine e2e-extra NEEDS namespaces)
+  lockd_python_test(../server/own_machine e2e-extra NEEDS namespaces)
   lockd_python_test(slow_cluster e2e-slow NEEDS namespaces ip strace /dev/net/tun)
 endif()
 lockd_test(faults_test LABEL e2e TIMEOUT 300 SOURCES ${sources} DEPS lockd_e2e SLOW "*")
@@ -46,42 +47,42 @@ if(NOT LOCKD_SANITIZE)
   target_link_libraries(disk_shim PRIVATE lockd_options lockd_warnings ${CMAKE_DL_LIBS})
   target_compile_definitions(faults_test PRIVATE LOCKD_DISK_SHIM="$<TARGET_FILE:disk_shim>")
   add_dependencies(faults_test disk_shim)
-  lockd_python_test(file_problems e2e-slow $<TARGET_FILE:disk_shim>)
+  lockd_python_test(../server/node/health/file_problems e2e-slow $<TARGET_FILE:disk_shim>)
 endif()
 
 set(prometheus ${PROJECT_SOURCE_DIR}/build/prometheus/usr/bin/prometheus)
-lockd_python_test(secure_metrics e2e-extra ${promtool} NEEDS ${promtool})
+lockd_python_test(../server/http/secure_metrics e2e-extra ${promtool} NEEDS ${promtool})
 lockd_python_test(alerts e2e-extra ${promtool} NEEDS ${promtool})
 lockd_python_test(dying_nodes e2e-slow ${prometheus} NEEDS ${prometheus})
-lockd_python_test(feature_level e2e-extra)
-lockd_python_test(policy e2e-extra)
-lockd_python_test(prefix_metrics e2e-extra)
-lockd_python_test(jobs e2e-extra)
-lockd_python_test(relay e2e-extra)
-lockd_python_test(large_policy e2e-slow)
+lockd_python_test(../server/node/replication/feature_level e2e-extra)
+lockd_python_test(../server/node/clients/access/policy e2e-extra)
+lockd_python_test(../server/http/prefix_metrics e2e-extra)
+lockd_python_test(../protocol/view/jobs e2e-extra)
+lockd_python_test(../server/node/clients/relay e2e-extra)
+lockd_python_test(../server/node/clients/access/large_policy e2e-slow)
 lockd_python_test(move_prefix e2e-slow)
-lockd_python_test(audit e2e-extra)
-lockd_python_test(sole_voter e2e-extra)
-lockd_python_test(quota e2e-extra)
-lockd_python_test(connection_limit e2e-extra)
-lockd_python_test(unauthenticated_peers e2e-extra)
+lockd_python_test(../server/logging/audit e2e-extra)
+lockd_python_test(../server/node/peers/sole_voter e2e-extra)
+lockd_python_test(../server/node/clients/access/quota e2e-extra)
+lockd_python_test(../server/net/connection_limit e2e-extra)
+lockd_python_test(../server/net/unauthenticated_peers e2e-extra)
 lockd_python_test(large_state e2e-slow)
-lockd_python_test(renewal e2e-slow)
-lockd_python_test(certificates e2e-slow NEEDS openssl)
-lockd_python_test(web_routes e2e-extra)
+lockd_python_test(../protocol/tls/renewal e2e-slow)
+lockd_python_test(../protocol/tls/certificates e2e-slow NEEDS openssl)
+lockd_python_test(../server/http/web_routes e2e-extra)
 lockd_python_test(../client/net/client_tls e2e-extra)
-lockd_python_test(repair e2e-extra)
-lockd_python_test(log_format e2e-slow)
-lockd_python_test(problems e2e-slow)
-lockd_python_test(network_problems e2e-slow NEEDS namespaces ip nft)
-lockd_python_test(late_certificate e2e-extra)
-lockd_python_test(check_config e2e-extra)
-lockd_python_test(settings e2e-extra)
+lockd_python_test(../consensus/storage/repair e2e-extra)
+lockd_python_test(../consensus/storage/log_format e2e-slow)
+lockd_python_test(../server/node/health/problems e2e-slow)
+lockd_python_test(../server/node/health/network_problems e2e-slow NEEDS namespaces ip nft)
+lockd_python_test(../server/late_certificate e2e-extra)
+lockd_python_test(../server/config/check_config e2e-extra)
+lockd_python_test(../server/config/settings e2e-extra)
 lockd_python_test(printed_commands e2e-extra)
 
 if(NOT LOCKD_SANITIZE)  # Sanitizers make system calls that the service may not.
   lockd_python_test(system_calls e2e-extra systemd-analyze NEEDS systemd-analyze)
-  lockd_python_test(open_mount e2e-extra NEEDS namespaces fuse bindfs)
+  lockd_python_test(../server/open_mount e2e-extra NEEDS namespaces fuse bindfs)
 endif()
 
 # The client in Python, with messages that are made for it.

@@ -1,5 +1,5 @@
 // Tests the problems that need control of a node's disk, network or time, and the liveness of
-// members. tests/e2e/problems_test.py provokes the other problems on real nodes.
+// members. tests/server/node/health/problems_test.py provokes the other problems on real nodes.
 #include "server/node/health/health.h"
 
 #include <gmock/gmock.h>

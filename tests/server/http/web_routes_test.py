@@ -104,7 +104,7 @@ class ProtocolTest(unittest.TestCase):
         self.assertIn("without scheme and port", done.stderr)
 
     def test_every_file_of_the_page_is_embedded_and_names_no_other_site(self):
-        for file in (Path(__file__).parents[2] / "server/http/page").iterdir():
+        for file in (Path(__file__).parents[3] / "server/http/page").iterdir():
             self.assertEqual(shared_cluster().get(0, f"/{file.name}"), (200, file.read_text()))
             self.assertEqual(re.findall(r'https?://(?!www.w3.org/2000/svg)|(?:href|src)="/', file.read_text()), [], file.name)
 

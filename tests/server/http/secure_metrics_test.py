@@ -8,7 +8,7 @@ from pathlib import Path
 from nodes import SecureCluster, eventually
 
 PROMTOOL = sys.argv.pop()
-PACKAGE = Path(__file__).parents[2] / "tools/package"
+PACKAGE = Path(__file__).parents[3] / "tools/package"
 
 
 class SecureMetricsTest(unittest.TestCase):

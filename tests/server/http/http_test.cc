@@ -7,7 +7,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "tests/e2e/http_ports.h"
+#include "tests/server/http/http_ports.h"
 #include "tests/support/cluster.h"
 
 namespace lockd::e2e {

@@ -1,8 +1,8 @@
 // HttpPorts gives the nodes of a test cluster HTTP ports.
 //
 // Threading: one thread.
-#ifndef LOCKD_TESTS_E2E_HTTP_PORTS_H_
-#define LOCKD_TESTS_E2E_HTTP_PORTS_H_
+#ifndef LOCKD_TESTS_SERVER_HTTP_HTTP_PORTS_H_
+#define LOCKD_TESTS_SERVER_HTTP_HTTP_PORTS_H_
 
 #include <gtest/gtest.h>
 
@@ -65,4 +65,4 @@ class HttpPort : public HttpPorts {
 
 }  // namespace lockd::e2e
 
-#endif  // LOCKD_TESTS_E2E_HTTP_PORTS_H_
+#endif  // LOCKD_TESTS_SERVER_HTTP_HTTP_PORTS_H_

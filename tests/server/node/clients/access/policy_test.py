@@ -109,7 +109,7 @@ class PolicyTest(unittest.TestCase):
         cluster = SecureCluster(self, 1)
         cluster.set_policy()
         cluster.ask("snapshot", "save", "backup")
-        subprocess.run([Path(__file__).parents[2] / "tools/package/lockd-restore-drill", cluster.folder / "backup"],
+        subprocess.run([Path(__file__).parents[5] / "tools/package/lockd-restore-drill", cluster.folder / "backup"],
                        env={**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}"}, check=True)
 
     def test_pages_show_what_the_visitor_may_read(self) -> None:
