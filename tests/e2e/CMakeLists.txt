@@ -6,15 +6,15 @@ lockd_test_library(lockd_e2e SOURCES load.cc raw_connection.cc DEPS lockd_test_c
 
 # Locks, sessions and failover.
 lockd_test(e2e_test LABEL e2e TIMEOUT 300
-  SOURCES client_death_test.cc cluster_test.cc ../server/http/http_test.cc lock_kinds_test.cc ../server/logging/log_test.cc watch_test.cc
+  SOURCES client_death_test.cc cluster_test.cc ../server/http/http_test.cc ../tools/lockctl/commands/lock_kinds_test.cc ../server/logging/log_test.cc watch_test.cc
   DEPS lockd_e2e
   SLOW "*.Slow*:ClientDeath.WithADisconnect*:ThreeNodes.Killing*:ThreeNodes.ALeader*:ThreeNodes.AnOrderly*:ThreeNodes.AWiped*:ThreeNodes.ASuspended*")
 add_dependencies(e2e_test lockd lockctl e2e_holder)
 
 # What operators do, and the examples.
 set(promtool ${PROJECT_SOURCE_DIR}/build/prometheus/usr/bin/promtool)  # from Debian's package, which is only unpacked
-set(sources backup_test.cc examples_test.cc exit_status_test.cc hand_over_test.cc lockctl_watch_test.cc membership_test.cc
-  restore_drill_test.cc restore_test.cc ../protocol/tls/secure_cluster_test.cc ../server/service_test.cc ../client/examples/simple_client_test.cc upgrade_test.cc)
+set(sources backup_test.cc examples_test.cc exit_status_test.cc hand_over_test.cc ../tools/lockctl/watch/lockctl_watch_test.cc membership_test.cc
+  ../tools/package/restore_drill_test.cc restore_test.cc ../protocol/tls/secure_cluster_test.cc ../server/service_test.cc ../client/examples/simple_client_test.cc upgrade_test.cc)
 lockd_require(can_run operations_test/Prometheus e2e-extra ${promtool})
 if(can_run)
   list(APPEND sources ../server/http/prometheus_test.cc)
@@ -52,15 +52,15 @@ endif()
 
 set(prometheus ${PROJECT_SOURCE_DIR}/build/prometheus/usr/bin/prometheus)
 lockd_python_test(../server/http/secure_metrics e2e-extra ${promtool} NEEDS ${promtool})
-lockd_python_test(alerts e2e-extra ${promtool} NEEDS ${promtool})
-lockd_python_test(dying_nodes e2e-slow ${prometheus} NEEDS ${prometheus})
+lockd_python_test(../tools/package/alerts e2e-extra ${promtool} NEEDS ${promtool})
+lockd_python_test(../tools/package/dying_nodes e2e-slow ${prometheus} NEEDS ${prometheus})
 lockd_python_test(../server/node/replication/feature_level e2e-extra)
 lockd_python_test(../server/node/clients/access/policy e2e-extra)
 lockd_python_test(../server/http/prefix_metrics e2e-extra)
 lockd_python_test(../protocol/view/jobs e2e-extra)
 lockd_python_test(../server/node/clients/relay e2e-extra)
 lockd_python_test(../server/node/clients/access/large_policy e2e-slow)
-lockd_python_test(move_prefix e2e-slow)
+lockd_python_test(../docs/move_prefix e2e-slow)
 lockd_python_test(../server/logging/audit e2e-extra)
 lockd_python_test(../server/node/peers/sole_voter e2e-extra)
 lockd_python_test(../server/node/clients/access/quota e2e-extra)
@@ -81,7 +81,7 @@ lockd_python_test(../server/config/settings e2e-extra)
 lockd_python_test(printed_commands e2e-extra)
 
 if(NOT LOCKD_SANITIZE)  # Sanitizers make system calls that the service may not.
-  lockd_python_test(system_calls e2e-extra systemd-analyze NEEDS systemd-analyze)
+  lockd_python_test(../tools/package/system_calls e2e-extra systemd-analyze NEEDS systemd-analyze)
   lockd_python_test(../server/open_mount e2e-extra NEEDS namespaces fuse bindfs)
 endif()
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from nodes import TIMEOUT, Cluster, eventually, free_address
 
 PROMETHEUS = Path(sys.argv.pop()).resolve()
-RULES = Path(__file__).parents[2] / "tools/package/prometheus-alerts.yml"
+RULES = Path(__file__).parents[3] / "tools/package/prometheus-alerts.yml"
 
 
 class Prometheus:

@@ -1,6 +1,6 @@
-# Unit tests for the packaged alert rules: promtool test rules tests/e2e/alerts_test.yml
+# Unit tests for the packaged alert rules: promtool test rules tests/tools/package/alerts_test.yml
 # In `values`, "1x4" is five samples of 1, and "stale" is the marker that Prometheus writes when a series disappears.
-rule_files: [../../tools/package/prometheus-alerts.yml]
+rule_files: [../../../tools/package/prometheus-alerts.yml]
 evaluation_interval: 1m
 
 tests:

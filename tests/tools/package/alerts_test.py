@@ -7,7 +7,7 @@ from pathlib import Path
 
 PROMTOOL = sys.argv.pop()
 CASES = Path(__file__).with_suffix(".yml")
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 RULES = ROOT / "tools/package/prometheus-alerts.yml"
 
 

@@ -93,7 +93,7 @@ class HelpPagesTest(unittest.TestCase):
     def test_the_man_page_describes_every_command(self) -> None:
         page = Path(self.enterContext(tempfile.TemporaryDirectory())) / "lockctl.1"
         output_of(CMAKE, f"-DPROGRAM={LOCKCTL}", "-DARGUMENT=manual", "-DSECTION=1", "-DABOUT=locks", f"-DPAGE={page}",
-                  "-P", Path(__file__).parents[2] / "tools/cmake/ManPage.cmake")
+                  "-P", Path(__file__).parents[3] / "tools/cmake/ManPage.cmake")
         text = page.read_text().replace("\\-", "-")
         self.assertEqual([command for command in commands() if f"\nUsage: lockctl {command} [" not in text], [])
         self.assertCountEqual(re.findall(r'^\.SH "lockctl (.*)"$', text, re.MULTILINE), commands())

@@ -12,7 +12,7 @@ from lockctl_runs import HOLD, STEADY, LockctlTest, run_side_by_side
 from nodes import BIN, eventually, free_address
 
 ONCE = ("--at-least=23h", "--until-done", *STEADY)
-EXAMPLES = Path(__file__).parents[2] / "tools/package/examples"
+EXAMPLES = Path(__file__).parents[4] / "tools/package/examples"
 
 
 class LockFlagsTest(LockctlTest):

@@ -22,7 +22,7 @@ from lockd.core.wire import crc32c
 from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
 
 HELLO, ATTACH, CLOSE = 1, 17, 19  # opcodes
-MANUAL = (Path(__file__).resolve().parents[2] / "docs/lockctl.md").read_text()
+MANUAL = (Path(__file__).resolve().parents[4] / "docs/lockctl.md").read_text()
 
 
 class Relay(Forwarder):

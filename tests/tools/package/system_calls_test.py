@@ -10,7 +10,7 @@ from pathlib import Path
 from nodes import SecureCluster
 
 SYSTEMD_ANALYZE = sys.argv.pop()
-UNIT = Path(__file__).parents[2] / "tools/package/lockd.service"
+UNIT = Path(__file__).parents[3] / "tools/package/lockd.service"
 ACTION_ALLOW, ACTION_ERRNO = 0x7FFF0000, 0x00050000  # from libseccomp, which systemd also uses
 
 
