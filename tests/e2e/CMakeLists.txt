@@ -15,10 +15,8 @@ add_dependencies(e2e_test lockd lockctl e2e_holder)
 set(promtool ${PROJECT_SOURCE_DIR}/build/prometheus/usr/bin/promtool)  # from Debian's package, which is only unpacked
 set(sources backup_test.cc examples_test.cc exit_status_test.cc hand_over_test.cc ../tools/lockctl/watch/lockctl_watch_test.cc membership_test.cc
   ../tools/package/restore_drill_test.cc restore_test.cc ../protocol/tls/secure_cluster_test.cc ../server/service_test.cc ../client/examples/simple_client_test.cc upgrade_test.cc)
-lockd_require(can_run operations_test/Prometheus e2e-extra ${promtool})
-if(can_run)
-  list(APPEND sources ../server/http/prometheus_test.cc)
-endif()
+lockd_optional_sources(sources operations_test/Prometheus e2e-extra NEEDS ${promtool}
+  SOURCES ../server/http/prometheus_test.cc)
 set(slow ExitStatus.* HandOver.Planned* HandOver.TheDeath* HandOver.ToANode* HandOver.ALeaderThat* RestoreCluster.Twice*
   RestoreCluster.RunsOn* RestoreCluster.WhatOne* SecureCrowd.* SecureMove.* SlowBackup.* WatchOfThreeNodes.*)
 list(JOIN slow : slow)
@@ -32,10 +30,8 @@ set(sources hostile_bytes_test.cc hostile_flood_test.cc hostile_test.cc limits_t
   turn_time_test.cc)
 if(NOT LOCKD_SANITIZE)  # A sanitizer must be the first library in a process, and so must the shim.
   list(APPEND sources disk_trouble_test.cc)
-  lockd_require(can_run faults_test/NetworkFaults e2e-slow namespaces ip nft wirefilter)
-  if(can_run)
-    list(APPEND sources lost_packets_test.cc machines.cc silence_runs_test.cc)
-  endif()
+  lockd_optional_sources(sources faults_test/NetworkFaults e2e-slow NEEDS namespaces ip nft wirefilter
+    SOURCES lost_packets_test.cc machines.cc silence_runs_test.cc)
   lockd_python_test(../server/own_machine e2e-extra NEEDS namespaces)
   lockd_python_test(slow_cluster e2e-slow NEEDS namespaces ip strace /dev/net/tun)
 endif()
@@ -47,7 +43,7 @@ if(NOT LOCKD_SANITIZE)
   target_link_libraries(disk_shim PRIVATE lockd_options lockd_warnings ${CMAKE_DL_LIBS})
   target_compile_definitions(faults_test PRIVATE LOCKD_DISK_SHIM="$<TARGET_FILE:disk_shim>")
   add_dependencies(faults_test disk_shim)
-  lockd_python_test(../server/node/health/file_problems e2e-slow $<TARGET_FILE:disk_shim>)
+  lockd_python_test(../server/node/health/file_problems e2e-slow $<TARGET_FILE:disk_shim> USES disk_shim)
 endif()
 
 set(prometheus ${PROJECT_SOURCE_DIR}/build/prometheus/usr/bin/prometheus)

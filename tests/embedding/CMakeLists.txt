@@ -12,6 +12,6 @@ target_compile_definitions(embedding_test PRIVATE LOCKD_CMAKE="${CMAKE_COMMAND}"
 add_dependencies(embedding_test lockd lockctl lockbench wal_dump lockd_client_library lockd_testing_library)
 
 # Builds program/with_fake_cluster.cc, with clang too.
-lockd_python_test(installed e2e-slow NEEDS clang++-14)
+lockd_python_test(installed e2e-slow NEEDS clang++-14 USES lockbench wal_dump lockd_c_library lockd_client_library lockd_testing_library)
 set_property(TEST embedding/installed APPEND PROPERTY ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER}")
 set_property(TEST embedding/installed PROPERTY TIMEOUT 1200)

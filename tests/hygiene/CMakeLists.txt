@@ -19,7 +19,9 @@ hygiene_test(released_files_stay tests/hygiene/released.sh NEEDS ${CMAKE_SOURCE_
 hygiene_test(released_files_check_can_fail tests/hygiene/released.sh --self-test)
 hygiene_test(lint_can_fail tests/hygiene/lint_test.py NEEDS clang-tidy-14 shellcheck pyflakes3 mypy)
 hygiene_test(ci_can_fail /usr/bin/python3 tests/hygiene/ci_test.py NEEDS python3-yaml)
-set_tests_properties(hygiene/lint_can_fail hygiene/ci_can_fail PROPERTIES LABELS "hygiene;slow")
+hygiene_test(test_table tools/dev/test_table.py check NEEDS ${CMAKE_SOURCE_DIR}/.git)
+hygiene_test(folder_tests /usr/bin/python3 tests/tools/dev/test_table_test.py)
+set_property(TEST hygiene/lint_can_fail hygiene/ci_can_fail hygiene/folder_tests APPEND PROPERTY LABELS slow)
 hygiene_test(services_are_hardened systemd-analyze security --offline=true --threshold=30
   tools/package/lockd.service tools/package/lockd-backup.service NEEDS systemd-analyze)
 hygiene_test(format tools/dev/format.sh --check NEEDS clang-format-14)

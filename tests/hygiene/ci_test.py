@@ -15,6 +15,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(tiny NONE)
 enable_testing()
+include(tools/cmake/LockdChosen.cmake)
 include(tools/cmake/LockdScriptTests.cmake)
 add_custom_target(fast_tests)
 lockd_script_test(plain unit true)
@@ -34,7 +35,8 @@ def workflow(name):
 class Ci(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in (".ci/run", "tools/lib.sh", "tools/test", "tools/cmake/LockdScriptTests.cmake", "CMakePresets.json"):
+        for name in (".ci/run", "tools/lib.sh", "tools/test", "tools/cmake/LockdChosen.cmake",
+                     "tools/cmake/LockdScriptTests.cmake", "CMakePresets.json"):
             self.write(name, (ROOT / name).read_text())
         self.write("tools/install_packages", "#!/bin/sh\n")
         self.write(".ci/stages.sh", "stages=(test again); stage_test() { counted tools/test; }; stage_again() { tests release; }")

@@ -115,6 +115,8 @@ if(LLD_PROGRAM AND CMAKE_CXX_COMPILER_ID MATCHES "Clang")
   target_link_options(lockd_options INTERFACE -fuse-ld=lld)
 endif()
 
+include(LockdChosen)
+
 # lockd_batch(RESULT NAME a.cc ...): sets RESULT to what a target NAME compiles instead of these sources: with
 # LOCKD_BATCHES files that include up to LOCKD_BATCH_FILES of them each. Most of a compilation goes into headers and
 # templates, which files of one folder have in common. Hence names outside any header are unique within a library, and a
@@ -124,13 +126,14 @@ endif()
 # has the same batches, and the compiler cache knows them.
 set(LOCKD_BATCH_FILES 80)
 function(lockd_batch result name)
+  lockd_chosen_files(files ${CMAKE_CURRENT_SOURCE_DIR} ${ARGN})
+  list(REMOVE_ITEM ARGN ${files})
   list(LENGTH ARGN left)
   if(NOT LOCKD_BATCHES OR left EQUAL 1)
-    set(${result} ${ARGN} PARENT_SCOPE)
+    set(${result} ${ARGN} ${files} PARENT_SCOPE)
     return()
   endif()
   math(EXPR batches "(${left} + ${LOCKD_BATCH_FILES} - 1) / ${LOCKD_BATCH_FILES}")
-  set(files)
   set(number 0)
   while(left GREATER 0)
     # As equal as can be.
@@ -230,6 +233,13 @@ function(lockd_test name)
   endif()
   if(LOCKD_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL Debug)
     math(EXPR arg_TIMEOUT "5 * ${arg_TIMEOUT}")  # some tests take 40 times as long
+  endif()
+  lockd_chosen_files(chosen ${CMAKE_CURRENT_SOURCE_DIR} ${arg_SOURCES})
+  if(chosen)  # The program then consists of the chosen tests and its helpers.
+    list(FILTER arg_SOURCES EXCLUDE REGEX "_test\\.cc$")
+    list(APPEND arg_SOURCES ${chosen})
+    set(arg_LABEL chosen)
+    add_dependencies(chosen_tests ${name})
   endif()
   lockd_batch(sources ${name} ${arg_SOURCES})
   add_executable(${name} ${sources})

@@ -26,10 +26,29 @@ function(lockd_require result test label)
   endif()
 endfunction()
 
-# lockd_script_test(NAME LABEL COMMAND... [NEEDS need...]). If Python's unittest skips a case and no other case fails, the
-# whole test counts as skipped.
+# lockd_optional_sources(LIST TEST LABEL SOURCES a.cc... NEEDS need...): appends the sources to the variable LIST if this
+# machine meets the needs. Otherwise the skipped test TEST stands for them.
+function(lockd_optional_sources list test label)
+  cmake_parse_arguments(arg "" "" "SOURCES;NEEDS" ${ARGN})
+  lockd_chosen_files(chosen ${CMAKE_CURRENT_SOURCE_DIR} ${arg_SOURCES})
+  if(chosen)
+    set(label chosen)
+  endif()
+  lockd_require(can_run ${test} ${label} ${arg_NEEDS})
+  if(can_run)
+    set(${list} ${${list}} ${arg_SOURCES} PARENT_SCOPE)
+  endif()
+endfunction()
+
+# lockd_script_test(NAME LABEL COMMAND... [NEEDS need...] [USES target...]). USES names the targets that the test needs
+# besides lockd and lockctl. If Python's unittest skips a case and no other case fails, the whole test counts as skipped.
 function(lockd_script_test name label)
-  cmake_parse_arguments(arg "" "" NEEDS ${ARGN})
+  cmake_parse_arguments(arg "" "" "NEEDS;USES" ${ARGN})
+  lockd_chosen_files(chosen ${PROJECT_SOURCE_DIR} ${arg_UNPARSED_ARGUMENTS})
+  if(chosen)
+    set(label chosen)
+    add_dependencies(chosen_tests lockd ${arg_USES})
+  endif()
   lockd_require(can_run ${name} ${label} ${arg_NEEDS})
   if(can_run)
     add_test(NAME ${name} COMMAND ${arg_UNPARSED_ARGUMENTS})
@@ -44,8 +63,8 @@ function(lockd_use_python_helpers test)
     "PYTHONPATH=${path};PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
 endfunction()
 
-# lockd_python_test([FOLDER/]NAME LABEL ARGUMENT... [NEEDS need...]): runs FOLDER/NAME_test.py. ctest calls it GROUP/NAME.
-# GROUP is the variable test_group, or else the name of the folder whose CMakeLists.txt declares the test.
+# lockd_python_test([FOLDER/]NAME LABEL ARGUMENT... [NEEDS need...] [USES target...]): runs FOLDER/NAME_test.py. ctest calls
+# it GROUP/NAME. GROUP is the variable test_group, or else the name of the folder whose CMakeLists.txt declares the test.
 function(lockd_python_test path label)
   if(NOT test_group)
     cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME test_group)

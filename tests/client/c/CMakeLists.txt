@@ -3,5 +3,5 @@
 if(LOCKD_SANITIZE)
   return()
 endif()
-lockd_python_test(library e2e-slow)
+lockd_python_test(library e2e-slow USES lockd_c_library lockd_client_library)
 set_property(TEST c/library APPEND PROPERTY ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER}" PACKAGED=$<BOOL:${LOCKD_C_PRIVATE_COPIES}>)

@@ -1,0 +1,114 @@
+#!/usr/bin/env python3
+"""Reads the table of tests/README.md, which leads from each folder of the product to its tests.
+
+    tools/dev/test_table.py check              reports folders and tests that the table lacks
+    tools/dev/test_table.py files PATH...      prints the sources and the test files for `tools/test PATH...`
+    tools/dev/test_table.py commands PATH...   prints the commands for the tests that ctest does not run
+    tools/dev/test_table.py further PATH...    prints the commands of the column "Further checks"
+"""
+
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGE = Path("tests/README.md")
+PRODUCT = ("protocol", "consensus", "server", "client", "tools")
+# Each test in these folders belongs to a row.
+FILED_BY_SUBJECT = tuple(f"tests/{name}/" for name in (*PRODUCT, "e2e"))
+# This one is the runner of tests/client/compat, which concerns the whole product.
+NOT_A_TEST = "tests/client/compat_test.py"
+
+
+class Row(NamedTuple):
+    folders: list[Path]
+    tests: list[Path]
+    commands: list[str]
+    further: list[str]
+
+
+def is_test(path: Path) -> bool:
+    return path.name.endswith(("_test.cc", "_test.py"))
+
+
+def files_in(path: Path) -> list[Path]:
+    """Returns the file itself, or the files of a folder without those of its subfolders."""
+    return sorted(filter(Path.is_file, path.iterdir())) if path.is_dir() else [path]
+
+
+def tests_in(folder: Path) -> list[Path]:
+    return list(filter(is_test, files_in(folder)))
+
+
+def read_rows() -> Iterator[Row]:
+    code = re.compile("`([^`]+)`")
+    section = PAGE.read_text().partition("\n## From a folder to its tests\n")[2].partition("\n## ")[0]
+    for folders, tests, further in re.findall(r"(?m)^\| *(`[^|]*)\|([^|]*)\|([^|]*)\|", section):
+        links = [Path(os.path.normpath(PAGE.parent / link)) for link in re.findall(r"\]\(([^)]+)\)", tests)]
+        files = [file for link in links for file in (tests_in(link) if link.is_dir() else [link])]
+        yield Row([Path(name) for name in code.findall(folders)], files, code.findall(tests), code.findall(further))
+
+
+def rows_for(path: Path) -> list[Row]:
+    """Returns the rows of a folder and its subfolders, or of a file's folder. A path below tests/ stands for its own tests."""
+    if not path.exists():
+        return []
+    if path.is_relative_to("tests"):
+        tests = sorted(filter(is_test, [path, *path.rglob("*")]))
+        return [Row([], tests, [], [])] if tests else []
+    if path.is_file():
+        return [row for row in read_rows() if path.parent in row.folders]
+    return [row for row in read_rows() if any(folder.is_relative_to(path) for folder in row.folders)]
+
+
+def problems() -> Iterator[str]:
+    listing = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], text=True)
+    files = [Path(name) for name in listing.split("\0") if Path(name).is_file()]
+    rows = list(read_rows())
+    present = {file.parent for file in files if file.parts[0] in PRODUCT}
+    listed = {folder for row in rows for folder in row.folders}
+    yield from (f"the folder {folder} has no row" for folder in sorted(present - listed))
+    yield from (f"{folder} has a row, but no files" for folder in sorted(listed - present))
+    yield from (f"the row of {row.folders[0]} names no test" for row in rows if not row.tests and not row.commands)
+    # The command of a row runs the tests in the folder that mirrors it.
+    reached = {Path(NOT_A_TEST), *(test for row in rows for test in row.tests),
+               *(test for row in rows if row.commands for test in tests_in("tests" / row.folders[0]))}
+    for file in files:
+        if is_test(file) and str(file).startswith(FILED_BY_SUBJECT) and file not in reached:
+            yield f"no row leads to {file}"
+
+
+def answer(question: str, row: Row) -> list[str]:
+    if question == "files":
+        return [str(file) for path in row.folders + row.tests for file in files_in(path)]
+    return row.commands if question == "commands" else row.further
+
+
+def main(question: str = "", *names: str) -> int:
+    # A path counts from the root, or else from the caller's folder.
+    paths = [Path(os.path.relpath((ROOT / name if (ROOT / name).exists() and name[:1] != "." else Path(name)).resolve(), ROOT))
+             for name in names]
+    os.chdir(ROOT)
+    if question == "check":
+        found = [f"{PAGE}: {problem}\n" for problem in problems()]
+        sys.stdout.writelines(found)
+        return 1 if found else 0
+    if question not in ("files", "commands", "further"):
+        print(__doc__, file=sys.stderr)
+        return 2
+    lines: list[str] = []
+    for name, path in zip(names, paths):
+        if not name or not (rows := rows_for(path)):
+            print(f"no tests are known for '{name}'; name a folder of the table in {PAGE}, a file in it, or a test", file=sys.stderr)
+            return 2
+        lines += [line for row in rows for line in answer(question, row)]
+    sys.stdout.writelines(f"{line}\n" for line in dict.fromkeys(lines))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
