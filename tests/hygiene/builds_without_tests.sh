@@ -7,7 +7,8 @@ with=$1 without=$(mktemp -d)
 trap 'rm -rf "$without"' EXIT
 
 LOCKD_WERROR=$(sed -n 's/^LOCKD_WERROR:[A-Z]*=//p' "$with/CMakeCache.txt")
-export LOCKD_WERROR
+LOCKD_CHOSEN=$(sed -n 's/^LOCKD_CHOSEN:[A-Z]*=//p' "$with/CMakeCache.txt")
+export LOCKD_WERROR LOCKD_CHOSEN
 cmake --preset "$(basename "$with")" -B "$without/build" -DCMAKE_DISABLE_FIND_PACKAGE_GTest=ON \
   -DCMAKE_DISABLE_FIND_PACKAGE_benchmark=ON >"$without/log" || { cat "$without/log"; exit 1; }
 grep -q 'GoogleTest was not found' "$without/log"

@@ -10,6 +10,7 @@ function(lockd_chosen_files result base)
     cmake_path(RELATIVE_PATH file BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
     if(LOCKD_CHOSEN AND file IN_LIST LOCKD_CHOSEN)
       list(APPEND chosen ${path})
+      file(APPEND ${PROJECT_BINARY_DIR}/declared.txt "${file}\n")
     endif()
   endforeach()
   set(${result} "${chosen}" PARENT_SCOPE)
@@ -17,4 +18,5 @@ endfunction()
 
 if(LOCKD_CHOSEN)
   add_custom_target(chosen_tests)  # builds what the chosen tests need
+  file(WRITE ${PROJECT_BINARY_DIR}/declared.txt "")  # the chosen files that this build knows; tools/test reports other tests
 endif()

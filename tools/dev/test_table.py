@@ -54,12 +54,14 @@ def read_rows() -> Iterator[Row]:
 
 
 def rows_for(path: Path) -> list[Row]:
-    """Returns the rows of a folder and its subfolders, or of a file's folder. A path below tests/ stands for its own tests."""
-    if not path.exists():
+    """Returns the rows of a folder and its subfolders, or of a file's folder. A test file gets a row of its own."""
+    if not path.exists() or path == Path("tests"):
         return []
     if path.is_relative_to("tests"):
-        tests = sorted(filter(is_test, [path, *path.rglob("*")]))
-        return [Row([], tests, [], [])] if tests else []
+        mirrored = path.relative_to("tests")
+        if not is_test(path):
+            return rows_for(mirrored) if path.is_dir() else []
+        return [row for row in read_rows() if mirrored.parent in row.folders and not row.tests] or [Row([], [path], [], [])]
     if path.is_file():
         return [row for row in read_rows() if path.parent in row.folders]
     return [row for row in read_rows() if any(folder.is_relative_to(path) for folder in row.folders)]
@@ -80,6 +82,13 @@ def problems() -> Iterator[str]:
     for file in files:
         if is_test(file) and str(file).startswith(FILED_BY_SUBJECT) and file not in reached:
             yield f"no row leads to {file}"
+    # tidy.py has this rule for C++.
+    declared = {Path(os.path.normpath(file.parent / f"{name}_test.py")) for file in files if file.name == "CMakeLists.txt"
+                for name in re.findall(r"lockd_python_test\((\S+)", file.read_text())}
+    runners = "".join(file.read_text() for file in files if file.name in ("CMakeLists.txt", "run") or file.suffix == ".sh")
+    for file in sorted(reached.intersection(files) - declared):
+        if file.suffix == ".py" and str(file) not in runners:
+            yield f"no CMakeLists.txt or script runs {file}"
 
 
 def answer(question: str, row: Row) -> list[str]:
@@ -89,9 +98,8 @@ def answer(question: str, row: Row) -> list[str]:
 
 
 def main(question: str = "", *names: str) -> int:
-    # A path counts from the root, or else from the caller's folder.
-    paths = [Path(os.path.relpath((ROOT / name if (ROOT / name).exists() and name[:1] != "." else Path(name)).resolve(), ROOT))
-             for name in names]
+    # A path counts from the caller's folder, or else from the root.
+    paths = [Path(os.path.relpath(Path(name).resolve() if Path(name).exists() else ROOT / name, ROOT)) for name in names]
     os.chdir(ROOT)
     if question == "check":
         found = [f"{PAGE}: {problem}\n" for problem in problems()]
@@ -103,7 +111,7 @@ def main(question: str = "", *names: str) -> int:
     lines: list[str] = []
     for name, path in zip(names, paths):
         if not name or not (rows := rows_for(path)):
-            print(f"no tests are known for '{name}'; name a folder of the table in {PAGE}, a file in it, or a test", file=sys.stderr)
+            print(f"no tests are known for '{name}'; name a folder of the table in {PAGE}, a file in it, or a test file", file=sys.stderr)
             return 2
         lines += [line for row in rows for line in answer(question, row)]
     sys.stdout.writelines(f"{line}\n" for line in dict.fromkeys(lines))

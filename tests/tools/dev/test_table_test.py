@@ -67,11 +67,12 @@ class TinyProject(unittest.TestCase):
         return done.stdout
 
     def test_a_folder_runs_its_row_and_compiles_only_what_has_changed(self):
-        self.expect("tools/test server/a/", 0, "Not run: a long job\n2 passed, 0 failed")
+        self.write("tests/server/a/new_test.py", "")
+        self.expect("tools/test server/a/", 0, "declares it: tests/server/a/new_test.py\nNot run: a long job\n2 passed, 0 failed")
         self.write("server/a/one.cc", "int One() { return 2; }")
         output = self.expect("cd server/a && ../../tools/test one.cc", 1, "1 passed, 1 failed")
         self.assertEqual(re.findall(r"Building CXX object .*/(\S+)", output), ["one.cc.o"])
-        self.expect("tools/test server client", 1, "2 passed, 2 failed")
+        self.expect("tools/test tests/server client", 1, "2 passed, 2 failed")
         self.expect("tools/test tests/e2e/script_test.py", 0, "1 passed, 0 failed")
         self.write("client/other/suite", "false")
         self.expect("tools/test client/other", 1, "0 passed, 1 failed")
@@ -82,18 +83,19 @@ class TinyProject(unittest.TestCase):
         self.assertIn("groups:\n  parts_test scripts\n", self.expect("tools/test", 0, "1 passed, 0 failed"))
 
     def test_an_unknown_path_is_refused_before_the_build(self):
-        for path in "server/c", "CMakeLists.txt", "tests/README.md", "/", "server/a --all":
-            self.expect(f"tools/test {path}", 2, "a file in it, or a test")
+        for path in "server/c", "CMakeLists.txt", "tests/README.md", "tests/e2e", "/", "server/a --all":
+            self.expect(f"tools/test {path}", 2, "a file in it, or a test file")
         self.assertFalse((self.folder / "build").exists())
 
     def test_the_check_finds_each_kind_of_gap(self):
         self.expect("git init -q && tools/dev/test_table.py check", 0, "")
         self.write("server/a/new/file.go", "")
         self.write("tests/e2e/new_test.py", "")
+        self.write("tests/server/a/new_test.py", "")
         self.write("tests/README.md", TABLE + "| `server/gone` | | |")
         self.assertEqual(self.expect("tools/dev/test_table.py check", 1, "").replace("tests/README.md: ", "").splitlines(), [
             "the folder server/a/new has no row", "server/gone has a row, but no files", "the row of server/gone names no test",
-            "no row leads to tests/e2e/new_test.py"])
+            "no row leads to tests/e2e/new_test.py", "no CMakeLists.txt or script runs tests/server/a/new_test.py"])
 
 
 if __name__ == "__main__":
