@@ -103,16 +103,16 @@ class SchedulersTest(unittest.TestCase):
         self.assertEqual(client.get("report/done/" + periods[0]).status, "delayed")
 
     def test_apscheduler(self):
-        text = replaced(recipe("python"), ("hour=3", "second='*'"))
+        text = replaced(recipe("python"), ("hour=5", "second='*'"))
         # APScheduler has a pool of threads, but starts only one instance of each job.
         self.assert_runs_once(sys.executable, "-uc", f"import lockd, time\nclient = lockd.Client(ttl=60)\n{text}time.sleep(3600)",
                               waiters=1)
 
     def test_robfig_cron(self):
-        self.assert_runs_once(build_go(self.folder, GO % replaced(recipe("go"), ("0 3 * * *", "@every 1s"))))
+        self.assert_runs_once(build_go(self.folder, GO % replaced(recipe("go"), ("0 5 * * *", "@every 1s"))))
 
     def run_java(self, scheduler):
-        (self.folder / "Main.java").write_text(JAVA_MAIN % nested(replaced(recipe("java"), ("0 0 3", "* * *"))))
+        (self.folder / "Main.java").write_text(JAVA_MAIN % nested(replaced(recipe("java"), ("0 0 5", "* * *"))))
         self.assert_runs_once(*JAVA, "Main.java", scheduler)
 
     def test_quartz(self):
@@ -130,8 +130,8 @@ class SchedulersTest(unittest.TestCase):
         return re.findall(r"report for (\S+)\n", done.stdout)
 
     def test_apscheduler_skips_a_firing_that_would_get_the_next_key(self) -> None:
-        firing = datetime.now(timezone.utc).replace(minute=0, second=0, microsecond=0) - timedelta(hours=21)  # 03:00 to midnight
-        text = replaced(recipe("python"), ("Europe/London", "UTC"), ("hour=3", f"hour={firing.hour}"),
+        firing = datetime.now(timezone.utc).replace(minute=0, second=0, microsecond=0) - timedelta(hours=19)  # 05:00 to midnight
+        text = replaced(recipe("python"), ("Europe/London", "UTC"), ("hour=5", f"hour={firing.hour}"),
                         ("scheduler.start()", APSCHEDULER_OVERDUE % firing))
         self.assertEqual(self.overdue_periods("missed", sys.executable, "-c", f"import lockd\nclient = lockd.Client()\n{text}"), [])
 
@@ -143,7 +143,7 @@ class SchedulersTest(unittest.TestCase):
 
     def test_quartz_makes_up_only_for_the_last_firing(self) -> None:
         last = datetime.now(timezone.utc) - timedelta(hours=12)
-        text = replaced(recipe("java"), ("Europe/London", "UTC"), ("0 0 3", f"0 0 {last.hour}"))
+        text = replaced(recipe("java"), ("Europe/London", "UTC"), ("0 0 5", f"0 0 {last.hour}"))
         (self.folder / "Main.java").write_text(replaced(JAVA_MAIN, ("scheduler.start();", QUARTZ_OVERDUE)) % nested(text))
         self.assertEqual(self.overdue_periods("too late", *JAVA, "Main.java", "quartz"), [str(last.date())])
 

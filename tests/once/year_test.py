@@ -250,7 +250,7 @@ class YearTest(unittest.TestCase):
                 once=lambda name, job, period, keep: calls.append((index, clock, period, keep.total_seconds() * 1000)))
             program = {"client": client}
             exec(replaced(recipe("python"), ("Europe/London", variant.zone), (KEYS["day"], KEYS[variant.unit]),
-                          ("hour=3", f"day='{variant.day}', hour='{variant.hours}', minute={variant.minute}"),
+                          ("hour=5", f"day='{variant.day}', hour='{variant.hours}', minute={variant.minute}"),
                           ("scheduler.start()", "")), program)
             program["datetime"] = types.SimpleNamespace(now=lambda zone: datetime.fromtimestamp(clock / 1000, zone))
             [job] = program["scheduler"].get_jobs()
@@ -267,7 +267,7 @@ class YearTest(unittest.TestCase):
         layouts = {"month": "2006-01", "day": "2006-01-02", "hour": "2006-01-02T15"}
         functions = "".join("func() error {\n%s}, " % replaced(
             recipe("go"), ("Europe/London", variant.zone), (layouts["day"], layouts[variant.unit]),
-            ("0 3 *", f"{variant.minute} {variant.hours} {variant.day}"), ("cron.New", "simulate"), ("cron.", "real."),
+            ("0 5 *", f"{variant.minute} {variant.hours} {variant.day}"), ("cron.New", "simulate"), ("cron.", "real."),
             ("time.Since", "clock.Sub"))
             for variant in VARIANTS)
         self.check(read_calls(output_of(build_go(self.folder, GO % (START, END, str(EARLY_AND_LATE)[1:-1], functions)))))
@@ -276,7 +276,7 @@ class YearTest(unittest.TestCase):
         patterns = {"month": "uuuu-MM", "day": "uuuu-MM-dd", "hour": "uuuu-MM-dd'T'HH"}
         classes = "".join(f"static class V{index} {{ %s }}\n" % nested(replaced(
             recipe("java"), ("Europe/London", variant.zone), (patterns["day"], patterns[variant.unit]),
-            ("0 0 3 *", f"0 {variant.minute} {variant.hours} {variant.day}"), ("Instant.now()", "Instant.ofEpochMilli(clock)")))
+            ("0 0 5 *", f"0 {variant.minute} {variant.hours} {variant.day}"), ("Instant.now()", "Instant.ofEpochMilli(clock)")))
             for index, variant in enumerate(VARIANTS))
         calls = "".join(JAVA_CALL.replace("V.", f"V{index}.") % index for index in range(len(VARIANTS)))
         (self.folder / "Main.java").write_text(JAVA_MAIN % (START, END, str(EARLY_AND_LATE)[1:-1], calls, classes))
@@ -292,7 +292,7 @@ class YearTest(unittest.TestCase):
         lengths = {"month": 7, "day": 10, "hour": 13}
         functions = "".join("() => {%s}, " % replaced(
             recipe("javascript", "js"), ('import cron from "node-cron";', ""), ("Europe/London", variant.zone),
-            ("0, 10", f"0, {lengths[variant.unit]}"), ("0 3 *", f"{variant.minute} {variant.hours} {variant.day}"))
+            ("0, 10", f"0, {lengths[variant.unit]}"), ("0 5 *", f"{variant.minute} {variant.hours} {variant.day}"))
             for variant in VARIANTS)
         self.check(read_calls(output_of("node", "--input-type=module", cwd=ROOT / "build/js",
                                         input=NODE % (json.dumps([START, END, EARLY_AND_LATE]), functions))))
@@ -304,7 +304,7 @@ class YearTest(unittest.TestCase):
         calls = read_calls(output_of("node", "--input-type=module", cwd=ROOT / "build/js", input=program))
         self.assertTrue(calls)
         for _, clock, key, _ in calls:
-            self.assertEqual(key, str(datetime.fromtimestamp((clock - 3 * HOUR) / 1000, timezone.utc).date()))
+            self.assertEqual(key, str(datetime.fromtimestamp((clock - 5 * HOUR) / 1000, timezone.utc).date()))
 
 
 unittest.main()

@@ -95,7 +95,7 @@ class Package(SharedClusterTest):
 
     def test_the_recipe_for_node_cron(self):
         recipe = self.guide()[-1]
-        frequent = recipe.partition("\n")[2].replace("0 3 * * *", "* * * * * *").rstrip(";\n")
+        frequent = recipe.partition("\n")[2].replace("0 5 * * *", "* * * * * *").rstrip(";\n")
         output = self.run_program(f"let firings = 0; {recipe}{frequent}"
                                   '.on("execution:finished", () => ++firings === 3 && process.exit())', Cluster(self, 1))
         periods = re.findall(r"report for (\d{4}-\d\d-\d\d)\n", output)  # two at midnight
