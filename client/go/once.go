@@ -117,10 +117,12 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 
 // warnOfKey logs once for each suspect part of a key, because the rest changes with each period.
 func (c *Client) warnOfKey(key string) {
+	const advice = "the job runs only once for each key, so the key must change with each period, such as the date"
 	var part, problem string
 	if intervalKey.MatchString(key) {
-		part, problem = key, "looks like an interval; the job runs only once for each key, "+
-			"so the key must change with each period, such as the date"
+		part, problem = key, "looks like an interval; "+advice
+	} else if at := strings.IndexAny(key, "$`%"); at >= 0 {
+		part, problem = key[at:at+1], "looks like an unexpanded variable or format; "+advice
 	} else if found := markerInKey.FindStringSubmatch(key); found != nil {
 		part, problem = found[1], "has the part "+found[1]+", so lockctl jobs will show it under another job"
 	} else {

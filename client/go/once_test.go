@@ -53,6 +53,7 @@ func succeed(context.Context) error { return nil }
 func TestOnceRunsWithOneWarningIfTheKeyIsProbablyAMistake(t *testing.T) {
 	t.Parallel()
 	for key, text := range map[string]string{"24h": "an interval", "1h1.5ms": "an interval", "@daily": "an interval",
+		"%F": "unexpanded", "$DAY": "unexpanded",
 		"done/1": "another job", "a/failed/1": "another job", "24": "", "24h-1": "", "daily-1": "", "undone/1": ""} {
 		client := newFakeNode(t, usual).client
 		warnings := countWarnings(client, text)

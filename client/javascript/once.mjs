@@ -37,11 +37,13 @@ export function periodOf({everyMs, period, keepMs}, now) {
 export function keyWarner(log) {
   const warned = new Set();
   return (key) => {
-    const isInterval = INTERVAL.test(key), part = isInterval ? key : /(?:^|\/)(done\/|failed\/)/.exec(key)?.[1];
+    const isInterval = INTERVAL.test(key), sign = /[$`%]/.exec(key)?.[0];
+    const part = isInterval ? key : sign ?? /(?:^|\/)(done\/|failed\/)/.exec(key)?.[1];
     if (!part || warned.has(part)) return;
     warned.add(part);
-    const problem = isInterval
-      ? "looks like an interval; the job runs only once for each key, so the key must change with each period, such as the date"
+    const problem = isInterval || sign
+      ? `looks like an ${sign ? "unexpanded variable or format" : "interval"}; the job runs only once for each key, ` +
+        "so the key must change with each period, such as the date"
       : `has the part ${part}, so lockctl jobs will show it under another job`;
     log(`lockd: period key ${JSON.stringify(key)} ${problem}`);
   };

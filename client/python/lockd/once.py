@@ -23,9 +23,11 @@ def key_of(start_ms: int) -> str:
 
 
 def _warn_of_key(key: str) -> None:
+    advice = "the job runs only once for each key, so the key must change with each period, such as the date"
     if re.fullmatch(_INTERVAL, key):
-        part, problem = key, ("looks like an interval; the job runs only once for each key, "
-                              "so the key must change with each period, such as the date")
+        part, problem = key, f"looks like an interval; {advice}"
+    elif found := re.search("[$`%]", key):
+        part, problem = found[0], f"looks like an unexpanded variable or format; {advice}"
     elif found := re.search("/(done/|failed/)", "/" + key):
         part, problem = found[1], f"has the part {found[1]}, so lockctl jobs will show it under another job"
     else:

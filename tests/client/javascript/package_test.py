@@ -138,11 +138,12 @@ class Package(SharedClusterTest):
 
     def test_a_period_key_that_is_probably_a_mistake_runs_with_one_warning(self) -> None:
         self.run_program("""
-            const keys = ["2030011507h", "24h-1", "daily-1", "undone/1", "24h", "1h1.5ms", "@daily", "done/1", "a/failed/1", "a/done/2"];
+            const keys = ["2030011507h", "24h-1", "daily-1", "undone/1", "24h", "1h1.5ms", "@daily", "done/1", "a/failed/1",
+                "%F", "$DAY", "%Y", "a/done/2"];
             for (const period of keys) {
               for (const isDue of [true, false]) assert.equal(await client.once(name, () => {}, {period, keepMs: 600_000}), isDue);
             }
-            assert.deepEqual(log.map((line) => line.split('"')[1]), keys.slice(4, 9));
+            assert.deepEqual(log.map((line) => line.split('"')[1]), keys.slice(4, 11));
             assert.match(log.join(), /looks like an interval.*under another job/);""")
 
     def test_an_unconfirmed_resignation_is_logged(self) -> None:

@@ -45,11 +45,12 @@ class BlockingTest(unittest.TestCase):
         self.assertEqual([self.once(period="q"), self.once(), self.runs], [True, True, ["p", "q", "p"]])
 
     def test_a_key_that_is_probably_a_mistake_runs_with_one_warning(self):
-        keys = ["2030011507h", "24h-1", "daily-1", "undone/1", "24h", "1h1.5ms", "@daily", "done/1", "a/failed/1", "a/done/2"]
+        keys = ["2030011507h", "24h-1", "daily-1", "undone/1", "24h", "1h1.5ms", "@daily", "done/1", "a/failed/1",
+            "%F", "$DAY", "%Y", "a/done/2"]
         self.enterContext(mock.patch.object(once, "_WARNED", {}))
         with self.assertLogs("lockd") as log:
             self.assertEqual([[self.once(period=key), self.once(period=key)] for key in keys], [[True, False]] * len(keys))
-        self.assertEqual([line.split('"')[1] for line in log.output], keys[4:9])
+        self.assertEqual([line.split('"')[1] for line in log.output], keys[4:11])
         self.assertIn("looks like an interval", log.output[0])
         self.assertIn("under another job", log.output[3])
 

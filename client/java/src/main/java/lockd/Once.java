@@ -20,6 +20,7 @@ public final class Once {
   private static final long EARLY_MS_MAX = 500;
   private static final Pattern INTERVAL =
       Pattern.compile("([0-9]{1,5}(\\.[0-9]+)?(ms|s|m|h|d|w))++|@?(hourly|daily|nightly|weekly|monthly)");
+  private static final Pattern UNEXPANDED = Pattern.compile("[$`%]");
   private static final Pattern MARKER_PART = Pattern.compile("(?:^|/)(done/|failed/)");
   /** Has only the suspect part of each key, because the rest changes with each period. */
   private static final Set<String> WARNED = ConcurrentHashMap.newKeySet();
@@ -157,10 +158,13 @@ public final class Once {
   }
 
   private static void warnOfKey(String key) {
+    String advice = "the job runs only once for each key, so the key must change with each period, such as the date";
+    Matcher sign = UNEXPANDED.matcher(key);
     Matcher part = MARKER_PART.matcher(key);
     if (INTERVAL.matcher(key).matches() && WARNED.add(key)) {
-      Threads.log("period key \"" + key + "\" looks like an interval; the job runs only once for each key, "
-          + "so the key must change with each period, such as the date", null);
+      Threads.log("period key \"" + key + "\" looks like an interval; " + advice, null);
+    } else if (sign.find() && WARNED.add(sign.group())) {
+      Threads.log("period key \"" + key + "\" looks like an unexpanded variable or format; " + advice, null);
     } else if (part.find() && WARNED.add(part.group(1))) {
       Threads.log("period key \"" + key + "\" has the part " + part.group(1)
           + ", so lockctl jobs will show it under another job", null);

@@ -294,12 +294,13 @@ public class RulesTest {
   @Test
   public void aPeriodKeyThatIsProbablyAMistakeRunsWithOneWarning() throws Exception {
     List<String> keys =
-        List.of("2030011507h", "24h-1", "daily-1", "undone/1", "24h", "1h1.5ms", "@daily", "done/1", "a/failed/1", "a/done/2");
+        List.of("2030011507h", "24h-1", "daily-1", "undone/1", "24h", "1h1.5ms", "@daily", "done/1", "a/failed/1",
+            "%F", "$DAY", "%Y", "a/done/2");
     for (String key : keys) {
       assertTrue(client.once(exclusive("job"), Once.period(key, LONG), (hold, period) -> {}));
       assertFalse(client.once(exclusive("job"), Once.period(key, LONG), (hold, period) -> {}));
     }
-    assertEquals(keys.subList(4, 9),
+    assertEquals(keys.subList(4, 11),
         warnings.stream().filter(line -> line.startsWith("period key")).map(line -> line.split("\"")[1]).toList());
     assertTrue(warnings.toString().matches(".*looks like an interval.*under another job.*"));
   }
