@@ -30,7 +30,7 @@ ID = re.compile(r"\b\d{15,}\b")
 VARYING = [(re.compile(pattern), mask) for pattern, mask in (
     (r"\d{4}-\d\d-\d\dT[\d:.]+Z", "<time>"),
     (r"\b\d+(\.\d+){3}:\d+", "<address>"),
-    (r"\b[A-Za-z][\w.-]*:\d+\b", "<owner>"),
+    (rf"\b([A-Za-z][\w.-]*|{re.escape(socket.gethostname())}):\d+\b", "<owner>"),  # A container's name can start with a digit.
     (r"\b(\d+(\.\d+)? ?(ms|s|m|h))+\b", "<duration>"),
     (r"\blease_[0-9a-f]+", "<lease>"),
     (r"\bnode \d+", "node <number>"),
