@@ -1,7 +1,7 @@
 // Derives the state of scheduled jobs from the markers that `once` leaves.
 //
 // A marker is an exclusive, delayed name: NAME/done/KEY after a success, and NAME/failed/KEY after
-// a failure. docs/scheduled-jobs.md describes how they are written. Times are wall-clock ms.
+// a failure. docs/reference/jobs.md describes how they are written. Times are wall-clock ms.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_VIEW_JOBS_H_
