@@ -41,14 +41,19 @@ class ProcessTest(unittest.TestCase):
         self.assertEqual((done.returncode, errors), (0, []))
         return done.stdout
 
-    def test_without_a_terminal_a_passphrase_comes_from_the_input(self) -> None:
+    def test_without_a_terminal_a_passphrase_comes_from_the_input_if_ssl_asks_for_it(self) -> None:
         folder = self.cluster.folder / "tls"
         subprocess.run([BIN / "lockd", "certificates", folder], check=True, capture_output=True)
         subprocess.run("openssl pkey -in node.key -out secret.key -aes256 -passout pass:sesame".split(), cwd=folder, check=True)
         files = [folder / name for name in ("authority.crt", "node.crt", "secret.key")]
-        done = subprocess.run([sys.executable, "-c", "import lockd, sys; lockd.tls_context(*sys.argv[1:])", *files],
-                              input=b"sesame\n", capture_output=True, start_new_session=True, timeout=TIMEOUT, check=False)
-        self.assertEqual(done.returncode, 0, done.stderr)
+        plain, done = (subprocess.run([sys.executable, "-c", script, *files], input="sesame\n", text=True, capture_output=True,
+                                      start_new_session=True, timeout=TIMEOUT, check=False)
+                       for script in ("import ssl, sys; ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(*sys.argv[2:])",
+                                      "import lockd, sys; lockd.tls_context(*sys.argv[1:])"))
+        if sys.version_info < (3, 15) or plain.returncode == 0:
+            self.assertEqual(done.returncode, 0, done.stderr)
+        else:  # The module ssl of Python 3.15.1 never asks, even on a terminal.
+            self.assertRegex(done.stderr, r"ValueError: cannot load the TLS files .*\(the key needs a passphrase\)")
 
     def test_an_unconfirmed_resignation_is_logged_before_the_process_ends(self) -> None:
         cluster, leaders = Cluster(self, 1, "--segment-bytes=1MiB"), []
