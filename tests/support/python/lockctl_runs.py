@@ -17,6 +17,8 @@ from nodes import BIN, TIMEOUT, Cluster, eventually
 
 # A session that survives any delay on a loaded machine.
 STEADY = ("--ttl=2m", "--grace=2m")
+# A node writes two log files of this size when it starts. With the default size, twenty nodes stall the disk for seconds.
+SMALL_LOG = "--segment-bytes=1MiB"
 # A command that prints "up", and then runs until its input is closed.
 HOLD = ("--", "sh", "-c", "echo up; exec cat")
 
@@ -63,7 +65,7 @@ class LockctlTest(unittest.TestCase):
     """Each test has a node of its own."""
 
     def setUp(self) -> None:
-        self.cluster = Cluster(self, 1)
+        self.cluster = Cluster(self, 1, SMALL_LOG)
 
     def start(self, *words: str, **variables: str) -> Run:
         return Run(self, self.cluster, *words, **variables)

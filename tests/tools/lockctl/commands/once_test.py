@@ -3,7 +3,7 @@ import signal
 import time
 from collections.abc import Callable
 
-from lockctl_runs import HOLD, STEADY, FreezingRelay, LockctlTest, Run, run_side_by_side
+from lockctl_runs import HOLD, SMALL_LOG, STEADY, FreezingRelay, LockctlTest, Run, run_side_by_side
 from nodes import SecureCluster, free_address
 
 ONCE = ("once", "job", "--period=p", "--keep=1h", *STEADY)
@@ -152,7 +152,7 @@ class OnceTest(LockctlTest):
         self.start("once", "job", "--every=1h", "-c", " ", LOCKD_ENDPOINTS=free_address(self)).exits(2)
 
     def test_the_right_to_lock_a_prefix_covers_the_markers(self):
-        cluster = SecureCluster(self, 1)
+        cluster = SecureCluster(self, 1, SMALL_LOG)
         cluster.set_policy('[[rule]]\nwho = ["shop"]\nmay = ["lock"]\nnames = ["job"]\n')
         self.assertEqual([cluster.ask(*ONCE, "--", "echo", "ran", who="shop") for _ in range(2)], ["ran\n", ""])
         self.assertEqual(cluster.lockctl(*ONCE, "--", "true", who="billing-1").returncode, 4)

@@ -17,7 +17,7 @@ import time
 from pathlib import Path
 
 from forwarder import Forwarder, frames
-from lockctl_runs import FreezingRelay, LockctlTest, Run, run_side_by_side
+from lockctl_runs import SMALL_LOG, FreezingRelay, LockctlTest, Run, run_side_by_side
 from lockd.core.wire import crc32c
 from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
 
@@ -82,7 +82,7 @@ class LeaseTest(LockctlTest):
         """Each test calls `use` for the cluster that it needs."""
 
     def use(self, cluster=None):
-        self.cluster = cluster or Cluster(self, 1, "--segment-bytes=1MiB")
+        self.cluster = cluster or Cluster(self, 1, SMALL_LOG)
         self.file = self.cluster.folder / "lease"
         return self.cluster
 
@@ -149,7 +149,7 @@ class LeaseTest(LockctlTest):
         self.check_life_cycle()
 
     def test_leases_work_with_the_previous_release(self):
-        self.use(OldCluster(self, 1, "--segment-bytes=1MiB"))
+        self.use(OldCluster(self, 1, SMALL_LOG))
         self.check_life_cycle()
 
     def test_json_describes_a_lease_on_several_names(self):
@@ -209,7 +209,7 @@ class LeaseTest(LockctlTest):
         self.ends(0, *again)
 
     def wait_into_an_outage(self, *flags):
-        cluster = self.use(Cluster(self, 3, "--segment-bytes=1MiB", *flags))
+        cluster = self.use(Cluster(self, 3, SMALL_LOG, *flags))
         leader = cluster.leader()
         followers = [cluster.nodes[(leader + step) % 3] for step in (1, 2)]
         waiter = self.waiter("--wait=10s", "--timeout=5s")
@@ -359,7 +359,7 @@ class LeaseTest(LockctlTest):
         self.assertEqual(self.read("get", "a")["status"], "free")
 
     def test_a_lease_is_neither_lost_nor_replaced_at_another_cluster_or_during_an_outage(self):
-        other = Cluster(self, 1, "--segment-bytes=1MiB")
+        other = Cluster(self, 1, SMALL_LOG)
         self.use()
         self.acquire("a")
         commands = (["renew"], ["release"], ["acquire", "a"])
@@ -372,7 +372,7 @@ class LeaseTest(LockctlTest):
         self.ends(0, "release")
 
     def test_each_command_outlasts_a_silence_that_its_lease_survives(self) -> None:
-        self.use(Cluster(self, 1, "--segment-bytes=1MiB", "--feature-level-max=3"))  # An unconfirmed lease has its whole TTL.
+        self.use(Cluster(self, 1, SMALL_LOG, "--feature-level-max=3"))  # An unconfirmed lease has its whole TTL.
         self.acquire("a", file="a")
         self.acquire("b", file="b")
         relay = FreezingRelay(self, lambda frame: frame[8] == ATTACH)
@@ -390,7 +390,7 @@ class LeaseTest(LockctlTest):
         self.start("renew", "--lease-file=lease").exits(123).expect("12s")
 
     def test_a_cluster_may_form_after_the_hello(self):
-        other = Cluster(self, 1, "--segment-bytes=1MiB")
+        other = Cluster(self, 1, SMALL_LOG)
         self.use()
         self.acquire("a", FormingRelay(self).flag)
         self.ends(123, "renew", f"--endpoints={other.endpoints[0]}", says="the lease belongs to cluster")
@@ -409,7 +409,7 @@ class LeaseTest(LockctlTest):
         self.assert_nothing_left()
 
     def test_concurrent_renewals_and_a_failover(self):
-        cluster = self.use(Cluster(self, 3, "--segment-bytes=1MiB"))
+        cluster = self.use(Cluster(self, 3, SMALL_LOG))
         token = self.acquire("a")
         leader = cluster.leader()
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
@@ -433,7 +433,7 @@ class LeaseTest(LockctlTest):
             self.assert_nothing_left()
 
     def test_a_lease_belongs_to_its_principal_and_needs_only_the_right_to_lock(self):
-        cluster = self.use(SecureCluster(self, 1, "--segment-bytes=1MiB"))
+        cluster = self.use(SecureCluster(self, 1, SMALL_LOG))
         cluster.set_policy('[[rule]]\nwho = ["shop"]\nmay = ["lock"]\nnames = ["shop/"]\n')
         self.ends(4, "acquire", "shop/a", who="billing-cron")
         for who, name in (("billing-cron", "billing/a"), ("shop", "shop/a")):

@@ -2,7 +2,7 @@
 import signal
 
 from forwarder import Forwarder
-from lockctl_runs import HOLD, STEADY, LockctlTest, Run, run_side_by_side
+from lockctl_runs import HOLD, SMALL_LOG, STEADY, LockctlTest, Run, run_side_by_side
 from nodes import Cluster, eventually
 
 # The grace ends the session for lockctl. A node that was killed sees no connection close, and keeps it for the TTL.
@@ -65,7 +65,7 @@ class CutOffTest(LockctlTest):
         self.assertEqual(self.previous(), "revoked")
 
     def test_an_older_cluster_gets_a_plain_close(self) -> None:
-        self.cluster = Cluster(self, 1, "--feature-level-max=4")
+        self.cluster = Cluster(self, 1, SMALL_LOG, "--feature-level-max=4")
         self.assertEqual(self.crash(signal.SIGKILL).err, "")
         self.assertEqual(self.previous(), "released")
         self.hold("a")

@@ -3,7 +3,7 @@ import os
 import signal
 import time
 
-from lockctl_runs import STEADY, LockctlTest, run_side_by_side
+from lockctl_runs import SMALL_LOG, STEADY, LockctlTest, run_side_by_side
 from nodes import Cluster, eventually
 
 # The next holder's command, which prints how the last hold has ended.
@@ -60,7 +60,7 @@ class LockTimingTest(LockctlTest):
             waiter.expect("ran")
 
     def test_a_waiter_stays_with_its_cluster(self) -> None:
-        other = Cluster(self, 1)
+        other = Cluster(self, 1, SMALL_LOG)
         other.stop(0)
         self.hold("a")
         waiter = self.start("lock", "a", *SHORT, "--timeout=1s", "--", "echo", "ran")

@@ -5,7 +5,7 @@ import os
 import signal
 import time
 
-from lockctl_runs import HOLD, STEADY, LockctlTest, Run, run_side_by_side
+from lockctl_runs import HOLD, SMALL_LOG, STEADY, LockctlTest, Run, run_side_by_side
 from nodes import TIMEOUT, Cluster, SecureCluster, eventually
 
 PREVIOUS = ("--", "sh", "-c", "echo previous=$LOCKD_PREVIOUS")
@@ -35,7 +35,7 @@ class OutagesTest(LockctlTest):
         return [job.err for job in jobs if job.close_input().process.wait(TIMEOUT) != 0], outage
 
     def test_jobs_survive_three_seconds_of_silence_at_every_phase_of_their_renewals(self):
-        self.cluster = Cluster(self, 3)
+        self.cluster = Cluster(self, 3, SMALL_LOG)
         for _ in range(5):
             errors, outage = self.freeze_the_cluster_under_jobs()
             if not errors or outage < 3.7:  # Otherwise a slow disk or machine has made the silence longer.
@@ -59,7 +59,7 @@ class OutagesTest(LockctlTest):
             self.assertTrue(5 <= seconds < 10, seconds)
 
     def test_the_report_works_with_tls_a_policy_and_a_token_from_a_pipe(self):
-        self.cluster = SecureCluster(self, 1)
+        self.cluster = SecureCluster(self, 1, SMALL_LOG)
         self.cluster.set_policy()
         os.mkfifo(self.cluster.folder / "pipe")
         job = self.start("lock", "billing/a", LONG_TTL, "--authority=authority.crt", "--token-file=pipe", *HOLD)
@@ -77,7 +77,7 @@ class OutagesTest(LockctlTest):
         self.assertGreaterEqual(self.seconds_until_the_next_holder("a", self.start_job("a", "--grace=10s")[0]), 10)
 
     def test_the_grace_applies_in_an_older_cluster(self):
-        self.cluster = Cluster(self, 1, "--feature-level-max=4")
+        self.cluster = Cluster(self, 1, SMALL_LOG, "--feature-level-max=4")
         self.assertGreaterEqual(self.seconds_until_the_next_holder("a", self.start_job("a")[0]), 10)
 
     def test_a_revocation_is_confirmed_only_when_the_job_is_dead(self):

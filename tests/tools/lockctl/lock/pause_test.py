@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 from forwarder import Forwarder
-from lockctl_runs import STEADY, LockctlTest, run_side_by_side
+from lockctl_runs import SMALL_LOG, STEADY, LockctlTest, run_side_by_side
 from nodes import BIN, TIMEOUT, Cluster, eventually, free_address
 
 # Each writer appends lines to the file "log" until the file "finish" exists, and forks for each line.
@@ -28,7 +28,7 @@ def state_of(pid):
 class PauseTest(LockctlTest):
     def setUp(self):
         self.address = free_address(self)
-        self.cluster = Cluster(self, 1, f"--client-advertise={self.address}")
+        self.cluster = Cluster(self, 1, SMALL_LOG, f"--client-advertise={self.address}")
         self.link = self.enterContext(Forwarder(self.cluster.endpoints, address=self.address))
 
     def start_job(self, *words, script=JOB):
@@ -67,7 +67,7 @@ class PauseTest(LockctlTest):
         job.exits(0)
 
     def ride_through(self, begin, end):
-        self.cluster = Cluster(self, 3)
+        self.cluster = Cluster(self, 3, SMALL_LOG)
         job = self.start_job("once", "a", "--period=p", "--keep=1h", "--pause=5m")
         waiter = self.start("once", "a", "--period=p", "--keep=1h", "--", "false")
         began = time.monotonic()
@@ -184,7 +184,7 @@ class PauseTest(LockctlTest):
         self.assertTrue(eventually(lambda: state_of(command) == "S"))
 
     def test_an_unread_message_does_not_delay_the_stop(self):
-        command = self.start_with_unread_errors(BIN / "lockctl", "lock", "b", *STEADY, f"--endpoints={self.address}", "--")
+        command = self.start_with_unread_errors(BIN / "lockctl", "lock", "b", *STEADY, "--wait=1m", f"--endpoints={self.address}", "--")
         self.link.cut(drops=True)
         self.start("lock", "a", *STEADY, "--", "true").exits(0)
         self.assertEqual(state_of(command), "Z")
@@ -211,7 +211,7 @@ class PauseTest(LockctlTest):
         self.finish(job)
 
     def test_a_job_that_cannot_be_frozen_is_stopped(self):
-        job = self.start_job(script="lockctl lock b --ttl=2m --grace=2m -- sh -c 'trap \"echo stopped; exit\" TERM; echo up; "
+        job = self.start_job(script="lockctl lock b --ttl=2m --grace=2m --wait=1m -- sh -c 'trap \"echo stopped; exit\" TERM; echo up; "
                                     "while :; do sleep 0.02; done'")
         self.cluster.nodes[0].send_signal(signal.SIGSTOP)
         job.exits(122).expect("cannot freeze the command").expect("stopped\n")
