@@ -5,7 +5,7 @@ import sys
 import threading
 import warnings
 import weakref
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
 from . import arguments, callbacks, clock, records
@@ -59,9 +59,10 @@ class BaseClient:
                 new.abandon()
         return driver
 
-    def __del__(self) -> None:
-        # Locks and watches refer to their client, so none of them is left at this point.
-        if hasattr(self, "_last_driver"):
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        # Locks and watches refer to their client, so none of them is left at this point. An exiting interpreter may
+        # have cleared the globals of any module, including this one's `sys`.
+        if not is_finalizing() and hasattr(self, "_last_driver"):
             self._last_driver.abandon()
 
     def __reduce__(self) -> Any:
@@ -188,13 +189,12 @@ class BaseLock:
     def __reduce__(self) -> Any:
         raise TypeError("a lock cannot be copied or pickled: pass its token instead")
 
-    def __del__(self) -> None:
-        hold = getattr(self, "_latest", None)
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        hold = None if is_finalizing() else getattr(self, "_latest", None)
         if hold and not hold.is_release_started and self._remaining(hold):
             message = f"lock '{self.name}' was dropped without release(); it stays held until its client is closed"
-            if not sys.is_finalizing():
-                self._driver.submit(Warn(f"{message}. As a decorator and under time limits, use @client.locked(); with "
-                                         "`await`, use AsyncClient"))
+            self._driver.submit(Warn(f"{message}. As a decorator and under time limits, use @client.locked(); with "
+                                     "`await`, use AsyncClient"))
             warnings.warn(message, ResourceWarning, stacklevel=2)
 
     def _hold(self) -> Hold | None:

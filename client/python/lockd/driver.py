@@ -128,7 +128,7 @@ class Driver:
             self._network.wake()  # An interrupted `submit` may have cleared `_is_asleep` without waking the thread.
 
     def abandon(self) -> None:
-        if not self.is_inherited() and not sys.is_finalizing():
+        if not self.is_inherited():
             self.submit(_Abandon())
 
     def wait(self, operation: Operation, check: Callback | None = None) -> None:

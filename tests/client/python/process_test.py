@@ -216,6 +216,15 @@ class ProcessTest(unittest.TestCase):
             """))
         self.assertEqual((output, self.client.list("handler/")), ("True True 2\n", []))
 
+    def test_objects_that_outlive_the_modules_print_no_traceback(self) -> None:
+        for number, (modules, end) in enumerate(itertools.product(("[os]", "list(sys.modules.values())"), ("", "client.close()"))):
+            with self.subTest(modules=modules, end=end):
+                self.run_script(f"""
+                    import os, sys
+                    os.kept = {modules}, client, client.lock("outlives/{number}")
+                    {end}
+                    """)
+
     def test_exit_waits_for_callbacks(self) -> None:
         for first_step in ("None", "client.close()"):
             output = self.run_script(f"""
