@@ -3,6 +3,7 @@ import signal
 import ssl
 import unittest
 
+from forwarder import Forwarder
 from http_api import ApiTest, Caller, SecureCluster
 from http_proxies import HttpProxy, TcpBalancer
 from nodes import eventually, free_address
@@ -14,10 +15,13 @@ class Nginx(ApiTest):
     def start(self, size=1, **more):
         self.cluster = SecureCluster(self, size)
         self.cluster.set_policy()
-        proxy = HttpProxy(self, self.kind, self.cluster.apis, self.cluster.identity("anonymous"), **more)
         self.direct = self.caller(self.cluster, 0, "admin")
-        self.proxied = Caller(self, proxy.address, ssl.create_default_context(cafile=proxy.authority), self.cluster.token())
+        self.proxied = self.start_proxy(self.cluster.apis, **more)
         self.expect_soon(lambda: self.proxied.get("/health").status, 200)
+
+    def start_proxy(self, apis, **more):
+        proxy = HttpProxy(self, self.kind, apis, self.cluster.identity("anonymous"), **more)
+        return Caller(self, proxy.address, ssl.create_default_context(cafile=proxy.authority), self.cluster.token())
 
     def test_a_hang_up_withdraws_the_wait(self):
         self.start()
@@ -40,6 +44,12 @@ class Nginx(ApiTest):
         self.expect(self.proxied.acquire(name="billing/2"), "429 limit", "proxy")
         self.expect(self.proxied.renew(grant), "200")
         self.expect(self.proxied.release(grant), "200")
+
+    def test_renewals_succeed_if_every_handshake_takes_over_a_second(self):
+        self.start()
+        grant = self.proxied.hold(name="billing/1", ttl_ms=600_000)
+        slow = self.start_proxy([self.enterContext(Forwarder(self.cluster.apis, round_trip=0.55)).address for _ in range(3)])
+        self.expect_soon(lambda: slow.renew(grant).status, 200)
 
     def test_renewals_avoid_a_dead_node(self):
         self.start(3)
