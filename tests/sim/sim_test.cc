@@ -32,6 +32,10 @@ TEST(Simulation, SlowNoSingleFaultCostsALock) {
     EXPECT_GT(RunSeed(SingleFaults::kFirstSeed + i).grants, 100u) << i;
 }
 
+TEST(Simulation, SlowANodeThatLedSlowlyOnceSoonBecomesTheSuccessorAgain) {
+  EXPECT_GT(RunSeed(SingleFaults::kFirstSeed + 27'001'189).grants, 100u);
+}
+
 TEST(Simulation, SlowAFailoverCostsFewHandshakes) {
   for (uint64_t i = 0; i < 8; ++i)
     EXPECT_GT(RunSeed(SingleFaults::kFirstCountingSeed + i).grants, 100u) << i;

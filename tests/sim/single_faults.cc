@@ -22,7 +22,9 @@ constexpr Time kClusterOutage = 3 * kSeconds;
 constexpr Time kFarLatency = 25 * kMillis;
 constexpr Time kSlowLatency = 150 * kMillis;
 constexpr Time kSettlingTime = 25 * kSeconds;
-// A node that has repeatedly been a slow leader ranks below a distant one for up to this long.
+// A node that has been a slow leader ranks below a distant one for this long: after one departure,
+// and at most after several.
+constexpr Time kFirstSlownessMemory = 40 * kSeconds;
 constexpr Time kSlownessMemory = 600 * kSeconds;
 
 }  // namespace
@@ -72,7 +74,8 @@ void SingleFaults::Demand() {
     const auto kind = static_cast<Kind>(run_.random.Below(static_cast<uint64_t>(Kind::kCount)));
     if (kind == Kind::kSlowLeaders) ++slowdowns;
     const bool needs_near_successor = kind == Kind::kRestart && special_ == Special::kFar;
-    if (needs_near_successor && slowdowns > 1) run_.Wait(kSlownessMemory);
+    if (needs_near_successor && slowdowns > 0)
+      run_.Wait(slowdowns == 1 ? kFirstSlownessMemory : kSlownessMemory);
     Survive(kind);
   }
 }
