@@ -24,10 +24,11 @@ def measure(scope: unittest.TestCase, arguments: argparse.Namespace, fault: str)
     import nodes
     cluster = nodes.SecureCluster(scope, 3, "--client-certificates=required", "--segment-bytes=4MiB")
     environment = os.environ | cluster.identity("admin") | {"LOCKD_ENDPOINTS": ",".join(cluster.endpoints)}
+    log = cluster.folder / "holders.log"
+    errors = scope.enterContext(log.open("ab"))
 
     def start(*command: str | Path) -> None:
-        process = subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
-                                   stderr=subprocess.DEVNULL)
+        process = subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=errors)
         scope.addCleanup(scope.enterContext(process).kill)
 
     def metric(node: int, name: str) -> float:
@@ -47,7 +48,7 @@ def measure(scope: unittest.TestCase, arguments: argparse.Namespace, fault: str)
     else:
         start(nodes.BIN / "lockbench", "--workload=idle", f"--connections={holders}", "--seconds=600")
         time.sleep(holders / 100)
-    scope.assertTrue(nodes.eventually(lambda: held() == holders), "the holders did not start")
+    scope.assertTrue(nodes.eventually(lambda: held() == holders), f"the holders did not start: {log.read_text()[-2000:]}")
     time.sleep(5)  # Relayed holders move to the leader.
 
     leader = cluster.leader()
