@@ -1,6 +1,8 @@
 """The shipped configurations of nginx and HAProxy, in what the conformance scenarios do not cover."""
+import http.server
 import signal
 import ssl
+import threading
 import unittest
 
 from forwarder import Forwarder
@@ -9,7 +11,7 @@ from http_proxies import HttpProxy, TcpBalancer
 from nodes import eventually, free_address
 
 
-class Nginx(ApiTest):
+class ProxyTest(ApiTest):
     kind = "nginx"
 
     def start(self, size=1, **more):
@@ -23,6 +25,8 @@ class Nginx(ApiTest):
         proxy = HttpProxy(self, self.kind, apis, self.cluster.identity("anonymous"), **more)
         return Caller(self, proxy.address, ssl.create_default_context(cafile=proxy.authority), self.cluster.token())
 
+
+class Nginx(ProxyTest):
     def test_a_hang_up_withdraws_the_wait(self):
         self.start()
         self.direct.hold(name="billing/1")
@@ -56,6 +60,28 @@ class Nginx(ApiTest):
         grant = self.proxied.hold(name="billing/1")
         self.cluster.kill(self.cluster.leader())
         self.assertTrue(eventually(lambda: all(self.proxied.renew(grant).status == 200 for _ in range(6))))
+
+
+class UnavailableNode(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.server.bodies.append(self.rfile.read(int(self.headers["Content-Length"])))
+        self.send_error(503)
+
+
+class NginxSecondRound(ProxyTest):
+    def test_a_renewal_moves_on_from_a_slow_node_that_is_unavailable(self):
+        self.start()
+        grant = self.proxied.hold(name="billing/1", ttl_ms=600_000)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(self.cluster.folder / "node.crt", self.cluster.folder / "node.key")
+        node = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), UnavailableNode))
+        node.socket, node.bodies = tls.wrap_socket(node.socket, server_side=True), []
+        threading.Thread(target=node.serve_forever, daemon=True).start()
+        self.addCleanup(node.shutdown)
+        # nginx begins the second round with the last node.
+        routes = self.cluster.apis, self.cluster.apis, [f"127.0.0.1:{node.server_port}"]
+        slow = self.start_proxy([self.enterContext(Forwarder(route, round_trip=0.55)).address for route in routes])
+        self.assertEqual((slow.renew(grant).status, len(node.bodies)), (200, 1))
 
 
 class HAProxy(Nginx):
