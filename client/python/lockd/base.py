@@ -24,6 +24,9 @@ L = TypeVar("L", bound="BaseLock")
 
 
 class BaseClient:
+    # An exiting interpreter may have cleared the globals of any module, including this one's `sys`.
+    _is_finalizing = staticmethod(sys.is_finalizing)
+
     def __init__(self, endpoints: str | Iterable[str] | None = None, *, ttl: Duration = 10.0, owner: str = "",
                  tls: ssl.SSLContext | None = None, token_file: File | None = None, timeout: Duration = 10.0,
                  grace: Duration | None = None, connect_timeout: Duration | None = None) -> None:
@@ -59,10 +62,9 @@ class BaseClient:
                 new.abandon()
         return driver
 
-    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
-        # Locks and watches refer to their client, so none of them is left at this point. An exiting interpreter may
-        # have cleared the globals of any module, including this one's `sys`.
-        if not is_finalizing() and hasattr(self, "_last_driver"):
+    def __del__(self) -> None:
+        # Locks and watches refer to their client, so none of them is left at this point.
+        if not self._is_finalizing() and hasattr(self, "_last_driver"):
             self._last_driver.abandon()
 
     def __reduce__(self) -> Any:

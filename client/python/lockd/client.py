@@ -177,7 +177,7 @@ class Client(BaseClient):
         released only when that block ends. For a daemon thread, `close` waits up to 10 seconds for that.
         """
         self._is_closed = True
-        if not self._driver.is_inherited():
+        if not self._is_finalizing() and not self._driver.is_inherited():
             try:
                 self._driver.wait_for_callbacks()
             finally:

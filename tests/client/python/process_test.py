@@ -225,6 +225,17 @@ class ProcessTest(unittest.TestCase):
                     {end}
                     """)
 
+    def test_a_finalizer_can_close_a_client_that_outlives_the_modules(self) -> None:
+        for modules in ("[os]", "list(sys.modules.values())"):
+            with self.subTest(modules=modules):
+                self.run_script(f"""
+                    import os, sys
+                    class Owner:
+                        def __del__(self, client=client):
+                            client.close()
+                    os.kept = {modules}, Owner()
+                    """)
+
     def test_exit_waits_for_callbacks(self) -> None:
         for first_step in ("None", "client.close()"):
             output = self.run_script(f"""
