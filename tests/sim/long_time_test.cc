@@ -49,7 +49,10 @@ TEST(LongTime, SlowFourHundredDays) {
   EXPECT_GT(world.committed(), 400u * 24 * 60 * 9 / 10);
   EXPECT_GT(world.grants(), 200u);
   EXPECT_GT(world.works(), 200u);
-  EXPECT_LT(world.events(), 45'000'000u);  // a cluster with nothing to do does next to nothing
+  // An idle cluster does little besides its address probes, whose interval is fixed. In each
+  // interval, each of the three nodes has one timer and two results.
+  const uint64_t probe_events = 400 * kDays / (node::kAddressProbeIntervalMs * kMillis) * 3 * 3;
+  EXPECT_LT(world.events(), probe_events + 45'000'000u);
   RecordProperty("entries", std::to_string(world.committed()));
   RecordProperty("events", std::to_string(world.events()));
   RecordProperty("grants", std::to_string(world.grants()));
