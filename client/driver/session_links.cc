@@ -1,5 +1,6 @@
 #include "client/driver/session_links.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -61,14 +62,17 @@ void SessionLinks::Close(LinkId link) {
 
 // ---- Dials
 
-// After a failure, the next dial goes first, so that one session soon finds the leader for all. A
-// dial beside an open one goes last: if all dials are slow, more of them would not help.
+// After a failure or a node's answer, the next dial goes first, so that one session soon finds the
+// leader for all. A dial beside an unanswered one goes last: if all dials are slow, more of them
+// would not help.
 void SessionLinks::Enqueue(const Dial& dial) {
   session_.finder().PutOff(dial.link);
   finds_ = loop_.leader->finds;
   const auto on_turn = [this, link = dial.link] { OnTurn(link); };
   const bool is_spare = session_.is_attached();
-  const bool is_continuation = !is_spare && std::exchange(is_searching_, true) && entries_.empty();
+  const bool is_continuation =
+      !is_spare && std::exchange(is_searching_, true) &&
+      std::ranges::all_of(entries_, [](const auto& entry) { return entry.second.is_answered; });
   entries_[dial.link].turn = is_spare ? loop_.dials->AddSpare(dial.address, on_turn)
                                       : loop_.dials->Add(on_turn, is_continuation);
 }
@@ -145,6 +149,7 @@ void SessionLinks::OnBytes(Connection& connection, absl::string_view bytes) {
   was_answered_ = true;
   const LinkId link = connection.link();
   Entry& entry = entries_.at(link);
+  entry.is_answered = true;
   const LocalTime now = BootClock::Read();
   session_.OnBytes(now, link, bytes);
   if (entry.is_attached) return owner_.Flush(now);

@@ -60,6 +60,7 @@ class SessionLinks final : public Connection::Listener {
     DialQueue::Start turn;                   // set until the session is attached on this link
     std::shared_ptr<Connection> connection;  // null until the turn has come
     bool awaits_standby = false;
+    bool is_answered = false;
     bool is_attached = false;
   };
 

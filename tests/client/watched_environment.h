@@ -19,13 +19,17 @@ namespace lockd {
 
 class WatchedEnvironment final : public client::Environment {
  public:
+  // Returns the bytes that a connection receives instead of these.
+  using Rewrite = std::string (*)(absl::string_view bytes);
+
   // Sits between a connection and its wire. A muted tap passes nothing on, not even a close.
   struct Tap final : client::WireListener {
     void OnWireConnected() override {
       if (const auto to = Target()) to->OnWireConnected();
     }
     void OnWireBytes(absl::string_view bytes) override {
-      if (const auto to = Target()) to->OnWireBytes(bytes);
+      const std::string passed = rewrite == nullptr ? std::string(bytes) : rewrite(bytes);
+      if (const auto to = Target()) to->OnWireBytes(passed);
     }
     void OnWireClosed(const std::string& why) override {
       if (const auto to = Target()) to->OnWireClosed(why);
@@ -35,6 +39,7 @@ class WatchedEnvironment final : public client::Environment {
     }
 
     std::weak_ptr<client::WireListener> listener;  // expires with the connection
+    Rewrite rewrite = nullptr;
     bool is_muted = false;
     size_t sends = 0;
   };
@@ -43,7 +48,7 @@ class WatchedEnvironment final : public client::Environment {
     client::Strand loop;
   };
 
-  WatchedEnvironment() { Set(this); }
+  explicit WatchedEnvironment(Rewrite rewrite = nullptr) : rewrite_(rewrite) { Set(this); }
   ~WatchedEnvironment() { Set(&inner_); }
   WatchedEnvironment(const WatchedEnvironment&) = delete;
   WatchedEnvironment& operator=(const WatchedEnvironment&) = delete;
@@ -81,6 +86,7 @@ class WatchedEnvironment final : public client::Environment {
                                      std::weak_ptr<client::WireListener> listener) override {
     auto wire = std::make_unique<TappedWire>();
     wire->tap->listener = std::move(listener);
+    wire->tap->rewrite = rewrite_;
     wire->inner = inner_.Dial(address, loop, wire->tap);
     dialled_.push_back({wire->tap, loop});
     return wire;
@@ -93,6 +99,7 @@ class WatchedEnvironment final : public client::Environment {
   uint64_t DrawSeed() override { return inner_.DrawSeed(); }
 
   Environment& inner_ = *Get();
+  const Rewrite rewrite_;
   std::vector<Dialled> dialled_;
 };
 
