@@ -367,7 +367,7 @@ class OpenClient {
   Emit(way == Way::kMutex     ? "ready"
        : way == Way::kAcquire ? "ready election ownership"
                               : "ready background election exit ownership");
-  const auto work = boost::asio::make_work_guard(AsyncContext());
+  [[maybe_unused]] const auto work = boost::asio::make_work_guard(AsyncContext());
   for (int i = 0; i < 2 && way == Way::kAsync; ++i)
     std::thread([] { AsyncContext().run(); }).detach();
   for (std::string line; std::getline(std::cin, line);) {
