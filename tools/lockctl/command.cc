@@ -13,10 +13,10 @@
 
 namespace lockd::lockctl {
 
-ReadOptions LeaseCallOptions(const Arguments& arguments, std::chrono::milliseconds ttl) {
+ReadOptions LeaseCallOptions(const Arguments& arguments, std::chrono::milliseconds timeout) {
   constexpr std::chrono::milliseconds kTimeoutMax = std::chrono::minutes(1);
   ReadOptions options = arguments.read;
-  if (!arguments.has_timeout) options.timeout = std::clamp(ttl, options.timeout, kTimeoutMax);
+  if (!arguments.has_timeout) options.timeout = std::clamp(timeout, options.timeout, kTimeoutMax);
   return options;
 }
 

@@ -30,10 +30,10 @@ struct Arguments {
   bool json = false;
 };
 
-// Returns the options for renewing or releasing a lease. Without --timeout, the call outlasts an
-// outage that the lease survives, up to a minute.
+// Returns the options for renewing or releasing a lease. Without --timeout, the call keeps trying
+// for `timeout`, but at least for 5 s and at most for a minute.
 [[nodiscard]] ReadOptions LeaseCallOptions(const Arguments& arguments,
-                                           std::chrono::milliseconds ttl);
+                                           std::chrono::milliseconds timeout);
 
 struct Command {
   virtual ~Command() = default;

@@ -43,8 +43,10 @@ class LeaseFile:
 
     async def renew(self) -> float | None:
         """Returns the time from which the TTL counts, or None if the lease has ended."""
-        started = time.monotonic()
-        status, _ = await self._lockctl("renew", tolerated=(_LOST,))
+        status = _UNAVAILABLE
+        while status == _UNAVAILABLE:  # The previous deadline still applies.
+            started = time.monotonic()
+            status, _ = await self._lockctl("renew", tolerated=(_LOST, _UNAVAILABLE))
         return None if status else started
 
     async def release(self) -> None:

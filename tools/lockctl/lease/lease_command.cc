@@ -101,7 +101,7 @@ std::string AcquireCommand::Complete(const std::optional<std::vector<std::string
 }
 
 int AcquireCommand::Run(const Arguments& arguments) const {
-  WarnOfDoubtfulName(names, runs_program());
+  if (!arguments.json && !lock.quiet) WarnOfDoubtfulName(names, runs_program());
   return RunAcquire(arguments, lock, lease_file);
 }
 
@@ -112,10 +112,11 @@ CLI::App& RenewCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 int RenewCommand::Run(const Arguments& arguments) const {
   const absl::StatusOr<LeaseRecord> lease = ReadLeaseFile(lease_file);
   if (!lease.ok()) return ReportUnreadLease(lease.status());
-  const auto valid_until =
-      Await<absl::StatusOr<BootClock::time_point>>(arguments, [&](Client& client, auto done) {
-        RenewLease(client, *lease, LeaseCallOptions(arguments, lease->ttl), std::move(done));
-      });
+  // A script may be working meanwhile, and needs time to stop before the lease ends.
+  const ReadOptions options = LeaseCallOptions(arguments, lease->ttl / 10);
+  const auto valid_until = Await<absl::StatusOr<BootClock::time_point>>(
+      arguments,
+      [&](Client& client, auto done) { RenewLease(client, *lease, options, std::move(done)); });
   if (!valid_until.ok()) return ReportLeaseFailure("renew", *lease, valid_until.status());
   WarnIfLeaseIsExposed(lease_file);
   if (arguments.json) std::cout << LeaseJson(*lease, *valid_until) << '\n';

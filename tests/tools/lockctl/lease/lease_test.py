@@ -383,11 +383,16 @@ class LeaseTest(LockctlTest):
         self.cluster.nodes[0].send_signal(signal.SIGCONT)
         self.assertEqual([run.process.wait(TIMEOUT) for run in runs], [0, 0, 0], [run.err for run in runs])
 
-    def test_a_renewal_gives_up_after_the_ttl(self) -> None:
+    def test_a_renewal_fails_early_enough_to_stop_the_work(self) -> None:
+        """It tries for a tenth of the TTL, but at least for 5 s. A release tries for the whole TTL."""
         self.use()
-        self.acquire("a", "--ttl=12s")
+        cases = {"5s": ("renew", "18s"), "7s": ("renew", "70s"), "12s": ("release", "12s")}
+        for limit, (command, ttl) in cases.items():
+            self.acquire(command + ttl, f"--ttl={ttl}", file=limit)
         self.cluster.stop(0)
-        self.start("renew", "--lease-file=lease").exits(123).expect("12s")
+        runs = {limit: self.start(command, f"--lease-file={limit}") for limit, (command, _) in cases.items()}
+        for limit, run in runs.items():
+            run.exits(123).expect(f"within {limit}")
 
     def test_a_cluster_may_form_after_the_hello(self):
         other = Cluster(self, 1, SMALL_LOG)
