@@ -47,14 +47,19 @@ void WarnOfDoubtfulName(const std::vector<std::string>& names, bool runs_program
   }
 }
 
-void WarnOfPattern(const std::string& name) {
+void WarnOfPattern(const Arguments& arguments, const std::string& name) {
   const size_t wildcard = name.find_first_of("*?");
-  if (wildcard == std::string::npos) return;
+  if (arguments.json || wildcard == std::string::npos) return;
   std::vector<std::string> list = {"lockctl", "list"};
   if (wildcard > 0) list.push_back(EscapeName(name.substr(0, wildcard)));
   PrintMessage(absl::StrCat("warning: \"", EscapeName(name),
                             "\" is taken literally, not as a pattern; to find locks, run ",
                             ForShell(list)));
+}
+
+void ExplainEmptyList(const Arguments& arguments, const std::string& prefix) {
+  if (arguments.json || prefix.empty()) return;
+  PrintMessage(absl::StrCat("nothing was found for the prefix \"", EscapeName(prefix), "\""));
 }
 
 }  // namespace lockd::lockctl

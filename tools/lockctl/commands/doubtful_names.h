@@ -8,13 +8,19 @@
 #include <string>
 #include <vector>
 
+#include "tools/lockctl/command.h"
+
 namespace lockd::lockctl {
 
 // Prints a warning for the first doubtful word among the NAME arguments.
 void WarnOfDoubtfulName(const std::vector<std::string>& names, bool runs_program);
 
-// Prints a warning if a name or prefix looks like a pattern.
-void WarnOfPattern(const std::string& name);
+// Prints a warning if a name or prefix looks like a pattern, except with --json.
+void WarnOfPattern(const Arguments& arguments, const std::string& name);
+
+// Says on stderr for which prefix a list is empty, except with --json. It is not on stdout, because
+// scripts search that for the prefix.
+void ExplainEmptyList(const Arguments& arguments, const std::string& prefix);
 
 }  // namespace lockd::lockctl
 

@@ -41,7 +41,7 @@ const char kHeldStatuses[] =
 
 int HeldCommand::Run(const Arguments& arguments) const {
   // With --json, scripts parse stderr.
-  if (!arguments.json) {
+  if (!arguments.json && !lock.quiet) {
     WarnOfDoubtfulName(names, runs_program());
     const std::string doubt = lock.period ? lock.period->DoubtOfKey() : "";
     if (!doubt.empty()) PrintMessage(absl::StrCat("warning: ", doubt, "; see also --every"));

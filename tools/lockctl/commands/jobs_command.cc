@@ -12,7 +12,6 @@
 #include "absl/time/clock.h"
 #include "client/calls/lock_pages.h"
 #include "protocol/base/exit_status.h"
-#include "protocol/base/text.h"
 #include "protocol/limits.h"
 #include "protocol/view/job_json.h"
 #include "protocol/view/jobs.h"
@@ -83,7 +82,6 @@ class MarkerReader final : public PageTaker<LockRecord> {
 
 struct JobList {
   std::vector<const ScheduledJob*> jobs;
-  std::string prefix;
   int64_t now = 0;
   int64_t within_ms = 0;
 
@@ -94,8 +92,7 @@ struct JobList {
   }
 
   [[nodiscard]] std::string AsText(const cli::Screen& screen) const {
-    if (jobs.empty() && prefix.empty()) return "no job has a marker\n";
-    if (jobs.empty()) return "no job has a marker with the prefix \"" + EscapeName(prefix) + "\"\n";
+    if (jobs.empty()) return "no job has a marker\n";
     const auto time_of = [](const std::optional<ScheduledJob::Run>& run) {
       return run ? ShownTime(run->marker.timestamp) : "-";
     };
@@ -139,14 +136,15 @@ int JobsCommand::Run(const Arguments& arguments) const {
     ReadLockPages(client, reader.prefix(), &reader, arguments.read, std::move(done));
   });
   if (!status.ok()) return Report(arguments, status);
-  const JobList list{reader.Sorted(), name, absl::ToUnixMillis(absl::Now()), within.count()};
+  const JobList list{reader.Sorted(), absl::ToUnixMillis(absl::Now()), within.count()};
   std::cout << (arguments.json ? list.AsJson().dump() + "\n"
                                : list.AsText(cli::ScreenOf(STDOUT_FILENO)));
   if (reader.is_filtered()) std::cerr << "lockctl: this shows only what the policy lets you read\n";
   const auto has_run = [](const ScheduledJob* job) {
     return job->last_success || job->last_failure;
   };
-  if (std::ranges::none_of(list.jobs, has_run)) WarnOfPattern(name);
+  if (list.jobs.empty()) ExplainEmptyList(arguments, name);
+  if (std::ranges::none_of(list.jobs, has_run)) WarnOfPattern(arguments, name);
   return list.AreDone() ? kExitOk : kExitNoSuch;
 }
 

@@ -99,7 +99,7 @@ int GetCommand::Run(const Arguments& arguments) const {
   const auto lock = Await<absl::StatusOr<LockRecord>>(arguments, [&](Client& client, auto done) {
     client.GetLock(name, arguments.read, std::move(done));
   });
-  if (lock.ok() && !lock->held) WarnOfPattern(name);
+  if (lock.ok() && !lock->held) WarnOfPattern(arguments, name);
   return Report(arguments, lock);
 }
 
@@ -127,7 +127,7 @@ int ExplainCommand::Run(const Arguments& arguments) const {
   auto lock = Await<absl::StatusOr<LockRecord>>(
       arguments, [&](Client& client, auto done) { client.GetLock(name, read, std::move(done)); });
   if (!lock.ok()) return Report(arguments, lock.status());
-  if (!lock->held) WarnOfPattern(name);
+  if (!lock->held) WarnOfPattern(arguments, name);
   Print(arguments, ExplainedLock{*std::move(lock)});
   return kExitOk;
 }
@@ -153,11 +153,11 @@ int ListCommand::Run(const Arguments& arguments) const {
   const auto status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
     ReadLockPages(client, prefix, &list, arguments.read, std::move(done));
   });
-  if (!prefix.empty()) {
-    list.set_empty_text("no lock is held with the prefix \"" + EscapeName(prefix) + "\"\n");
-  }
   const int exit_status = EndList(arguments, status, list);
-  if (status.ok() && !list.has_printed()) WarnOfPattern(prefix);
+  if (status.ok() && !list.has_printed()) {
+    ExplainEmptyList(arguments, prefix);
+    WarnOfPattern(arguments, prefix);
+  }
   return exit_status;
 }
 

@@ -170,7 +170,7 @@ int UnlockCommand::Run(const Arguments& arguments) const {
   if (!choice.refusal.empty()) {
     std::cerr << "lockctl: nothing was unlocked: " << choice.refusal
               << (choice.ends_with_command ? ConnectionFlags(arguments) : "") << '\n';
-    if (!lock->held) WarnOfPattern(name);
+    if (!lock->held) WarnOfPattern(arguments, name);
     return choice.exit_status;
   }
 

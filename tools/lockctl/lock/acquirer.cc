@@ -155,7 +155,7 @@ void Acquirer::OnRequest(const Session& session) {
   if (!waits_since_.has_value()) waits_since_ = BootClock::now();
   hold_.session = session;
   hold_.linger = Linger(lock_);
-  wait_report_.Begin(session.id());
+  if (lock_.acquire.wait != kTry) wait_report_.Begin(session.id());
 }
 
 void Acquirer::OnWaited(internal::WaitResult result) {
@@ -262,14 +262,12 @@ void Acquirer::OnTimedOut() {
 }
 
 void Acquirer::GiveUp() {
-  // A wait for an enclosing lockctl has been reported even with --quiet, but a try has not.
-  if (lock_.quiet && !(lock_.acquire.wait == kTry && wait_report_.is_locked_around())) {
+  if (lock_.quiet) {
     Finish(lock_.conflict_exit_status);
     return;
   }
   is_giving_up_ = true;
-  wait_report_.Describe([this](const std::string& name, const std::string& holder, bool is_nested) {
-    if (lock_.quiet && !is_nested) return Finish(lock_.conflict_exit_status);
+  wait_report_.Describe([this](const std::string& name, const std::string& holder) {
     const bool has_several = lock_.claims.size() > 1;
     const std::string names = ShownNames(lock_.claims);
     const std::string reason = absl::StrCat(name, " is ", holder);

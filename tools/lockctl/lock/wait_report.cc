@@ -172,7 +172,7 @@ void WaitReport::DescribeFrom(Description done, bool only_nested) {
                return;
              }
              if (is_blocked) before_ = std::min(before_.value_or(lock->waiters), lock->waiters);
-             done(ShownName(), is_blocked ? HolderOf(*lock) : "held by another client", is_nested);
+             done(ShownName(), is_blocked ? HolderOf(*lock) : "held by another client");
            });
 }
 

@@ -33,15 +33,11 @@ class WaitReport {
   // Call Begin after sending each acquire request, and End when the wait is over.
   void Begin(SessionId session);
   void End();
-  // Returns true if an enclosing lockctl holds one of the names.
-  [[nodiscard]] bool is_locked_around() const { return locked_around_.has_value(); }
 
   // Describe reads the lock for lockctl's final message. It passes `done` the name that was busy
   // and a text such as "held by web-1:4711 since ...". If the lock cannot be read or is no longer
-  // busy, the text is "held by another client". A name that an enclosing lockctl blocks comes first,
-  // and has `is_nested`.
-  using Description =
-      std::function<void(const std::string& name, const std::string& holder, bool is_nested)>;
+  // busy, the text is "held by another client". A name that an enclosing lockctl blocks comes first.
+  using Description = std::function<void(const std::string& name, const std::string& holder)>;
   void Describe(Description done);
 
  private:

@@ -249,17 +249,13 @@ CLI::App& WatchCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 
 int WatchCommand::Run(const Arguments& arguments) const {
   const cli::Screen screen = cli::ScreenOf(STDOUT_FILENO);
-  WarnOfPattern(watch.name + watch.prefix);
+  WarnOfPattern(arguments, watch.name + watch.prefix);
   bool is_resuming = watch.after_index != 0;
   return FollowEvents(arguments, watch, [&](const LockEvent& event) {
     if (event.starts_over && is_resuming && !arguments.json) {
       std::cerr << "lockctl: some events are no longer available; the current state follows\n";
     }
     is_resuming = true;
-    if (event.lock_id.empty() && !watch.prefix.empty() && !arguments.json) {
-      return absl::StrCat(event.index, " no lock is held with the prefix \"",
-                          EscapeName(watch.prefix), "\"\n");
-    }
     return arguments.json ? absl::StrCat(ToJson(event).dump(), "\n") : ToText(event, screen);
   });
 }
@@ -278,7 +274,7 @@ CLI::App& ObserveCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 
 int ObserveCommand::Run(const Arguments& arguments) const {
   const cli::Screen screen = cli::ScreenOf(STDOUT_FILENO);
-  WarnOfPattern(name);
+  WarnOfPattern(arguments, name);
   LeaderChanges leader;
   return FollowEvents(arguments, {.name = name}, [&](const LockEvent& event) -> std::string {
     const std::optional<LockEvent> change = leader.ChangeOf(event);

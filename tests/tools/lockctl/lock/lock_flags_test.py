@@ -139,11 +139,22 @@ class LockFlagsTest(LockctlTest):
     def test_a_nested_try_names_the_enclosing_lockctl_before_other_holders(self) -> None:
         self.hold("a")
         for outer, inner, text in (("b", "b", "b is held by an enclosing lockctl"),
-                                   ("b", "b --quiet", "b is held by an enclosing lockctl"),
                                    ("b", "a b", "b is held by an enclosing lockctl"),
                                    ("b --shared", "a b --shared", "a is held by")):
             self.start("lock", *outer.split(), *STEADY, "-c", f"lockctl lock {inner} --try -- true").exits(124).expect(text)
-        self.assertEqual(self.start("lock", "b", *STEADY, "-c", "lockctl lock a --try --quiet -- true").exits(124).err, "")
+
+    def test_a_quiet_nested_try_prints_nothing(self) -> None:
+        for flags in ("", "--ttl=1m"):  # Only a try with a short TTL travels with the open.
+            run = self.start("lock", "b", *STEADY, "-c", f"lockctl lock b {flags} --try --quiet -- true")
+            self.assertEqual(run.exits(124).err, "")
+
+    def test_doubtful_words_draw_no_hint_with_json_or_quiet(self) -> None:
+        for flag in ("--json", "--quiet"):
+            for words in (("lock", "a", "-n", "5", *STEADY, flag, "--", "true"),
+                          ("once", "b", "--period=24h", "--keep=1h", *STEADY, flag, "--", "true"),
+                          ("acquire", "c", "-n", "6", "--shared", "--ttl=1m", f"--lease-file=lease{flag}", flag)):
+                with self.subTest(words):
+                    self.assertNotIn("warning", self.start(*words).exits(0).err)
 
     def test_a_nested_wait_that_can_end_is_not_warned(self) -> None:
         permit = ("a", "--permits=1", "--of=2")

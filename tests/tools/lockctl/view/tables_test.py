@@ -36,14 +36,33 @@ class TablesTest(unittest.TestCase):
         self.enterContext(process)
         self.addCleanup(process.kill)
 
-    def test_an_empty_reply_says_what_was_looked_for(self):
+    def outputs(self, cluster, *words):
+        """Returns stdout and stderr. A command that follows events is ended after its first line."""
+        with subprocess.Popen([BIN / "lockctl", "--endpoints", cluster.endpoints[0], "--timeout=30s", *words], text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+            first = process.stdout.readline()
+            if words[0] in ("watch", "observe"):
+                process.terminate()
+            return first + process.stdout.read(), process.stderr.read()
+
+    def test_an_empty_reply_has_its_prefix_only_on_stderr(self):
+        """Scripts search the output for the prefix."""
+        cluster = Cluster(self, 1, "--segment-bytes=1MiB")
+        for command, text in (("list", "no lock is held"), ("jobs", "no job has a marker")):
+            with self.subTest(command):
+                out, err = self.outputs(cluster, command, "deploy/")
+                self.assertEqual(out, text + "\n")
+                self.assertIn('the prefix "deploy/"', err)
+                self.assertEqual(self.outputs(cluster, command, "deploy/", "--json"), ("[]\n", ""))
+        self.assertRegex(self.outputs(cluster, "watch", "--prefix=deploy/", "--from=1@1")[0], r"^\d+ no lock is held\n$")
+
+    def test_a_pattern_draws_a_hint_except_with_json(self):
         cluster = Cluster(self, 1, "--segment-bytes=1MiB")
         cluster.ask("lock", "jobs/a", "star/*", "--at-least=1h", "--", "true")
-        self.assertEqual(cluster.lockctl("list", "jobs/*").stdout, 'no lock is held with the prefix "jobs/*"\n')
-        self.assertEqual(cluster.lockctl("jobs", "jobs/").stdout, 'no job has a marker with the prefix "jobs/"\n')
-        for command in ("list", "list --json", "get", "explain", "jobs", "unlock"):
-            self.assertIn("not as a pattern; to find locks, run lockctl list jobs/\n",
-                          cluster.lockctl(*command.split(), "jobs/*").stderr)
+        for command in ("list", "get", "explain", "jobs", "unlock", "watch", "observe"):
+            with self.subTest(command):
+                self.assertIn("not as a pattern; to find locks, run lockctl list jobs/\n", self.outputs(cluster, command, "jobs/*")[1])
+                self.assertNotIn("pattern", self.outputs(cluster, command, "jobs/*", "--json")[1])
         for command in ("list", "get"):
             self.assertEqual(cluster.lockctl(command, "star/*").stderr, "")
 
@@ -85,7 +104,7 @@ class TablesTest(unittest.TestCase):
         for command in ("list", "sessions", "explain"):
             self.assertIn("only what the policy lets you read", cluster.lockctl(command, who="shop").stderr, command)
             self.assertEqual(cluster.lockctl(command).stderr, "")
-        self.assertEqual(cluster.lockctl("list", "shop/", who="shop").stderr, "")
+        self.assertNotIn("policy", cluster.lockctl("list", "shop/", who="shop").stderr)
         self.assertIn("may be out of date", cluster.lockctl("list", "--stale").stderr)
 
 
