@@ -16,6 +16,7 @@ const RELOAD_MS = 1000;
 const REFUSAL_MS = 10_000; // how long a node gets the previous credentials after it has refused the new ones
 const IDLE_MS = 5000; // A node or proxy must not be the first to close an idle connection.
 const TRUST_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex"); // what `openssl x509 -addtrust serverAuth` appends
+const SERVER_USAGES = ["1.3.6.1.5.5.7.3.1", "2.5.29.37.0"]; // serverAuth and anyExtendedKeyUsage
 
 /** @type {(list: unknown) => string[]} */
 const entries = (list) => String(list ?? "").split(",").map((entry) => entry.trim()).filter(Boolean);
@@ -55,12 +56,23 @@ function readText(path) {
   return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8").replace(/^\uFEFF/, "");
 }
 
+/** @type {(pem: string) => boolean} */
+function isForServers(pem) {
+  try {
+    return new X509Certificate(pem).keyUsage?.some((usage) => SERVER_USAGES.includes(usage)) ?? true;
+  } catch {
+    return false; // A damaged entry does not spoil those before it.
+  }
+}
+
 /**
- * Marks each CA as trusted, so that an intermediate needs no root. Node.js 18 lacks `allowPartialTrustChain`.
+ * Marks CAs as trusted, so that an intermediate needs no root. Node.js 18 lacks `allowPartialTrustChain`.
+ * The mark overrides the extended key usages of a CA, so one that is not valid for servers does not get it.
  * @type {(pem: string) => string}
  */
 function trusted(pem) {
-  return pem.replace(/-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----/g, (_, base64) => {
+  return pem.replace(/-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----/g, (entry, base64) => {
+    if (!isForServers(entry)) return entry;
     const lines = Buffer.concat([Buffer.from(base64, "base64"), TRUST_FOR_SERVERS]).toString("base64").replace(/.{1,64}/g, "$&\n");
     return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----`;
   });

@@ -145,6 +145,34 @@ def own_ca_cases() -> list[Case]:
         Case("an expired certificate", _files(client(age=2 * pki.DAY, seconds=-pki.DAY)), "expired", in_handshake=True),
         Case("a certificate without its intermediate", files | {"CERTIFICATE": owner.pem},
              "unknown.(ca|certificate authority)|not trust", in_handshake=True),
+        Case("a CA only for clients", files | {"AUTHORITY": ROOT.intermediate("clients", usages=(pki.CLIENT,)).pem},
+             "for servers|issuer|unknown authority|untrusted", in_handshake=True),
         Case("a certificate only for servers", _files(ISSUER.issue("billing-1", usages=(pki.SERVER,))),
              "unsupported.certificate|refuses this program's certificate", in_handshake=True),
+    ]
+
+
+@dataclass
+class ServerCase:
+    name: str
+    authority: bytes  # the client's CA file
+    key: bytes  # the server's
+    chain: bytes
+    is_trusted: bool
+
+
+def server_cases() -> list[ServerCase]:
+    """Returns certificates of servers, from CAs that are restricted by their extended key usages."""
+    for_clients, for_servers = (ROOT.intermediate(name, usages=(usage,))
+                                for name, usage in (("clients", pki.CLIENT), ("servers", pki.SERVER)))
+    wrong, right, elsewhere = for_clients.node(), for_servers.node(), for_servers.node(hosts=["other.test", "127.0.0.2"])
+    every_ca = ROOT.pem + for_clients.pem + for_servers.pem
+    return [
+        ServerCase("an intermediate for servers", for_servers.pem, right.key_pem, right.chain(), True),
+        ServerCase("both intermediates in both files", every_ca, right.key_pem, right.chain() + for_clients.pem, True),
+        ServerCase("a certificate for another host", every_ca, elsewhere.key_pem, elsewhere.chain(), False),
+        ServerCase("an intermediate for clients, in the CA file", every_ca, wrong.key_pem, wrong.pem, False),
+        ServerCase("an intermediate for clients, without its root", for_clients.pem + for_servers.pem, wrong.key_pem,
+                   wrong.chain(), False),
+        ServerCase("an intermediate for clients, from the server", ROOT.pem, wrong.key_pem, wrong.chain(), False),
     ]

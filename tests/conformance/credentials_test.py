@@ -8,6 +8,8 @@ import contextlib
 import os
 import queue
 import re
+import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -16,7 +18,7 @@ from pathlib import Path
 
 import credential_cases
 import nodes
-from credential_cases import ISSUER, PASSWORD, ROOT, URI, Case, File, Link, Pipe
+from credential_cases import ISSUER, PASSWORD, ROOT, URI, Case, File, Link, Pipe, ServerCase
 from run import parse_with_adapters
 from runner import api_ports
 from runner.adapter import Adapter
@@ -71,6 +73,27 @@ def try_lock(adapter: Adapter, node: PolicyNode, case: Case) -> list[str]:
     return result
 
 
+def trusts_server(name: str, case: ServerCase) -> bool:
+    """Returns whether the client sends data to a TLS server with the case's certificate."""
+    with contextlib.ExitStack() as scope:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(create(scope, case.key + case.chain))
+        listener = scope.enter_context(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(TIMEOUT)
+        adapter = Adapter(name, COMMANDS[name])
+        scope.callback(adapter.stop)
+        client, request = (adapter.register(letter, lambda event, fields: None) for letter in "cr")
+        adapter.send("open", client, "%s:%d" % listener.getsockname(), 30_000, 30_000, create(scope, case.authority), "-", "-", "-")
+        adapter.send("acquire", request, client, "a", "exclusive", 0, 0)
+        for _ in range(5 if case.is_trusted else 1):  # A client on a busy machine may abandon a dial.
+            connection = scope.enter_context(listener.accept()[0])
+            connection.settimeout(TIMEOUT)
+            with contextlib.suppress(ssl.SSLError, ConnectionError):
+                if scope.enter_context(context.wrap_socket(connection, server_side=True)).recv(1):
+                    return True
+        return False
+
+
 class CredentialsTest(unittest.TestCase):
     def setUp(self) -> None:
         api_ports.enable()
@@ -110,6 +133,12 @@ class CredentialsTest(unittest.TestCase):
 
     def test_files_from_another_ca(self) -> None:
         self.check(OwnCaNode(self), credential_cases.own_ca_cases())
+
+    def test_certificates_of_servers(self) -> None:
+        for case in credential_cases.server_cases():
+            for name in COMMANDS:
+                with self.subTest(case.name, client=name):
+                    self.assertEqual(trusts_server(name, case), case.is_trusted)
 
 
 unittest.main(argv=sys.argv[:1])

@@ -86,9 +86,11 @@ class Certificate:
 class Authority(Certificate):
     """A root CA, or an intermediate CA if it has an issuer."""
 
-    def __init__(self, name="test CA", issuer=None, *, seconds=365 * DAY, age=60, key=None) -> None:
-        super().__init__(name, issuer, seconds, age, [(x509.BasicConstraints(True, None), True),
-                                                      (_key_usage("key_cert_sign", "crl_sign"), True)], key)
+    def __init__(self, name="test CA", issuer=None, *, seconds=365 * DAY, age=60, key=None, usages=()) -> None:
+        extensions = [(x509.BasicConstraints(True, None), True), (_key_usage("key_cert_sign", "crl_sign"), True)]
+        if usages:
+            extensions.append((x509.ExtendedKeyUsage(usages), False))
+        super().__init__(name, issuer, seconds, age, extensions, key)
         self._crl_number = 0
 
     def intermediate(self, name: str, **options) -> "Authority":

@@ -12,6 +12,7 @@ import java.security.Principal;
 import java.security.PrivateKey;
 import java.security.PublicKey;
 import java.security.Signature;
+import java.security.cert.CertificateException;
 import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
 import java.security.spec.InvalidKeySpecException;
@@ -24,11 +25,16 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManager;
 import javax.net.ssl.TrustManagerFactory;
 import javax.net.ssl.X509ExtendedKeyManager;
+import javax.net.ssl.X509TrustManager;
 
 /** Makes a TLS context from the text of PEM files. */
 final class Pem {
+  private static final String SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
+  private static final String ANY_USAGE = "2.5.29.37.0";
+
   private Pem() {}
 
   /** {@code certificate} and {@code key} are null for a client without a certificate. */
@@ -36,7 +42,10 @@ final class Pem {
       throws GeneralSecurityException, IOException {
     KeyStore anchors = KeyStore.getInstance("PKCS12");
     anchors.load(null, null);
-    for (X509Certificate each : certificates(authority, "CA")) anchors.setCertificateEntry("ca" + anchors.size(), each);
+    for (X509Certificate each : certificates(authority, "CA")) {
+      if (isForServers(each)) anchors.setCertificateEntry("ca" + anchors.size(), each);
+    }
+    if (anchors.size() == 0) throw new GeneralSecurityException("no certificate in the CA file is valid for servers");
     TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
     trust.init(anchors);
     KeyManager[] keys = {};
@@ -45,8 +54,13 @@ final class Pem {
       keys = new KeyManager[] {new OneKey(chain, privateKey(key, chain[0].getPublicKey()))};
     }
     SSLContext context = SSLContext.getInstance("TLSv1.3");
-    context.init(keys, trust.getTrustManagers(), null);
+    context.init(keys, new TrustManager[] {new ServerTrust((X509TrustManager) trust.getTrustManagers()[0])}, null);
     return context;
+  }
+
+  private static boolean isForServers(X509Certificate certificate) throws CertificateException {
+    List<String> usages = certificate.getExtendedKeyUsage();
+    return usages == null || usages.contains(SERVER_AUTH) || usages.contains(ANY_USAGE);
   }
 
   private static List<byte[]> blocks(String text, String label) {
@@ -113,6 +127,26 @@ final class Pem {
     }
     out.put((byte) size).put(content.toByteArray());
     return Arrays.copyOf(out.array(), out.position());
+  }
+
+  /** Ignores intermediates that are not valid for servers. The JDK checks only the usages of the server's certificate. */
+  private record ServerTrust(X509TrustManager jdk) implements X509TrustManager {
+    @Override
+    public void checkServerTrusted(X509Certificate[] chain, String authType) throws CertificateException {
+      List<X509Certificate> usable = new ArrayList<>();
+      for (X509Certificate each : chain) if (usable.isEmpty() || isForServers(each)) usable.add(each);
+      jdk.checkServerTrusted(usable.toArray(new X509Certificate[0]), authType);
+    }
+
+    @Override
+    public void checkClientTrusted(X509Certificate[] chain, String authType) throws CertificateException {
+      jdk.checkClientTrusted(chain, authType);
+    }
+
+    @Override
+    public X509Certificate[] getAcceptedIssuers() {
+      return jdk.getAcceptedIssuers();
+    }
   }
 
   /** Always presents its certificate. The JDK's managers omit one from a CA that the node has not listed. */
