@@ -74,7 +74,6 @@ var RETRY_MS = 500;
 var CONNECT_MS = 100;
 var LOOKUP_MS = 150;
 var REFRESH_MS = 3e4;
-var UPTIME_TICK_MS = 10;
 var WAITERS_MAX = 32;
 var BATCH = 8;
 var UNDO_MS = 1e3;
@@ -90,9 +89,18 @@ function refusePasswords(endpoints) {
   const hasPassword = endpoints.some((url) => url.includes("@") && !(URL.canParse(url) && /^https?:\/\/[^/@]+\//.test(url)));
   if (hasPassword) throw failure("invalid", "an endpoint cannot contain a user name or password; use a certificate or an access token");
 }
-var coarseNow = () => process.platform === "linux" ? 1e3 * import_node_os.default.uptime() : Date.now();
-function stopwatch(steady = performance.now(), coarse = coarseNow()) {
-  return () => Math.max(performance.now() - steady, coarseNow() - coarse - UPTIME_TICK_MS);
+var uptimeTickMs = 1e3;
+function uptime() {
+  if (process.platform !== "linux") return Date.now();
+  const seconds = import_node_os.default.uptime();
+  if (!Number.isInteger(seconds)) uptimeTickMs = 10;
+  return 1e3 * seconds;
+}
+function stopwatch(steady = performance.now(), wall = Date.now(), start = uptime()) {
+  return () => {
+    const coarse = uptime() - start;
+    return Math.max(performance.now() - steady, coarse - uptimeTickMs, Math.min(Date.now() - wall, coarse + uptimeTickMs));
+  };
 }
 var hosts = /* @__PURE__ */ new Map();
 async function lookUp(name) {
@@ -465,6 +473,7 @@ var RELOAD_MS = 1e3;
 var REFUSAL_MS = 1e4;
 var IDLE_MS = 5e3;
 var TRUST_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex");
+var SERVER_USAGES = ["1.3.6.1.5.5.7.3.1", "2.5.29.37.0"];
 var entries = (list) => String(list ?? "").split(",").map((entry) => entry.trim()).filter(Boolean);
 function parseEndpoints(given) {
   const urls = entries(given).map((url) => url.replace(/\/+$/, ""));
@@ -491,8 +500,16 @@ function readText(path) {
   if (bytes[0] === 254 && bytes[1] === 255) bytes.swap16();
   return bytes.toString(bytes[0] === 255 && bytes[1] === 254 ? "utf16le" : "utf8").replace(/^\uFEFF/, "");
 }
+function isForServers(pem) {
+  try {
+    return new import_node_crypto2.X509Certificate(pem).keyUsage?.some((usage) => SERVER_USAGES.includes(usage)) ?? true;
+  } catch {
+    return false;
+  }
+}
 function trusted(pem) {
-  return pem.replace(/-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----/g, (_, base64) => {
+  return pem.replace(/-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----/g, (entry, base64) => {
+    if (!isForServers(entry)) return entry;
     const lines = Buffer.concat([Buffer.from(base64, "base64"), TRUST_FOR_SERVERS]).toString("base64").replace(/.{1,64}/g, "$&\n");
     return `-----BEGIN TRUSTED CERTIFICATE-----
 ${lines}-----END TRUSTED CERTIFICATE-----`;

@@ -30,7 +30,6 @@ const RETRY_MS = 500; // Behind a load balancer, several attempts in a row can r
 const CONNECT_MS = 100; // Each overlapping attempt opens a connection. A TLS handshake can take this long on a busy machine.
 const LOOKUP_MS = 150; // how long an attempt waits for a look-up, if the name has had addresses before
 const REFRESH_MS = 30_000; // between the look-ups of a name that no attempt needs yet
-const UPTIME_TICK_MS = 10;
 const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds would leave no time for the holder's renewals.
 const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
 const UNDO_MS = 1000; // how long a failed acquire waits for its withdrawal, because the program may exit next
@@ -55,12 +54,22 @@ export function refusePasswords(endpoints) {
   if (hasPassword) throw failure("invalid", "an endpoint cannot contain a user name or password; use a certificate or an access token");
 }
 
-/** A clock that runs while the machine sleeps. Only on Linux is the uptime known to do so, and precise enough. */
-const coarseNow = () => (process.platform === "linux" ? 1000 * os.uptime() : Date.now());
+let uptimeTickMs = 1000; // The uptime has whole seconds if /proc/uptime is hidden, as with systemd's ProcSubset=pid.
 
-/** Counts milliseconds. The steady clock stops while the machine sleeps. */
-export function stopwatch(steady = performance.now(), coarse = coarseNow()) {
-  return () => Math.max(performance.now() - steady, coarseNow() - coarse - UPTIME_TICK_MS);
+/** A clock that runs while the machine sleeps. Only on Linux is the uptime known to do so. */
+function uptime() {
+  if (process.platform !== "linux") return Date.now();
+  const seconds = os.uptime();
+  if (!Number.isInteger(seconds)) uptimeTickMs = 10;
+  return 1000 * seconds;
+}
+
+/** Counts milliseconds. The steady clock stops during sleep. The wall clock can be set, so it counts only within a tick of the uptime. */
+export function stopwatch(steady = performance.now(), wall = Date.now(), start = uptime()) {
+  return () => {
+    const coarse = uptime() - start;
+    return Math.max(performance.now() - steady, coarse - uptimeTickMs, Math.min(Date.now() - wall, coarse + uptimeTickMs));
+  };
 }
 
 /** @type {Map<string, Host>} */

@@ -24,7 +24,8 @@ class Example(SharedClusterTest):
         copy = Path(shutil.copy(EXAMPLE, self.cluster.folder))
         head = (f'import {{call, withLock}} from "{copy.as_uri()}"; import assert from "node:assert/strict";'
                 'import {once} from "node:events"; import os from "node:os";'
-                'const setClocks = (now) => { os.uptime = () => now() / 1000; Object.defineProperty(performance, "now", {value: now}); };'
+                'const setClocks = (now) => { os.uptime = () => now() / 1000; Date.now = now;'
+                '  Object.defineProperty(performance, "now", {value: now}); };'
                 f'const cluster = {{endpoints: {urls}, ttl_ms: {ttl_ms}}}, name = "{self.name}";')
         process = self.enterContext(subprocess.Popen(["node", "--input-type=module", "-e", head + program], text=True,
                                                      stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
@@ -289,6 +290,22 @@ class Example(SharedClusterTest):
             assert.equal(error.code, "lost", error.stack);
             assert.equal(error.cause, "the maximum hold time has passed");
         """, ttl_ms=4000))
+
+    def test_an_uptime_in_whole_seconds_neither_ends_a_lease_nor_hides_a_sleep(self) -> None:
+        """Node.js has such an uptime if it cannot read /proc/uptime. The holder may use 8,550 ms of this TTL."""
+        self.finish(self.start("""
+            let time = 0, asleep = 0;
+            setClocks(() => time);
+            os.uptime = () => Math.floor((time + asleep + 999) / 1000);
+            Date.now = () => time + asleep;
+            await assert.rejects(withLock(cluster, {name}, (lock) => {
+              time = 8100;
+              assert(lock.held());
+            }).then(() => withLock(cluster, {name}, (lock) => {
+              asleep = 8600;
+              assert(!lock.held());
+            })), (error) => error.code === "lost" && asleep > 0);
+        """, ttl_ms=9500, endpoints=self.cluster.apis[:1]))
 
     def test_a_release_stops_waiting_and_succeeds_after_the_outage(self) -> None:
         """Timers are ten times as fast, and each attempt takes 5 s. The TTL is an hour."""
