@@ -32,5 +32,6 @@ def check_contents(test: unittest.TestCase, folder: Path, prefix: str) -> None:
         pages = re.findall(r"(?:file://| )(/\S+\.md)", (folder / "share/lockd" / name).read_text())
         test.assertTrue(pages, name)
         test.assertEqual({page.removeprefix(f"{prefix}/") for page in pages} - files, set(), name)
-    for unit in (folder / "lib/systemd/system").glob("lockd*.service"):  # not a program of another installation
-        test.assertIn(f"\nExecStart={prefix}/bin/lock", unit.read_text())
+    for parent in ("lib/systemd/system", "share/lockd", "share/lockd/examples"):
+        for unit in (folder / parent).glob("lock*.service"):  # not a program of another installation
+            test.assertRegex(unit.read_text(), rf"\nExecStart=(/bin/sh -c 'exec )?{re.escape(prefix)}/bin/lock")
