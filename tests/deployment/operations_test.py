@@ -344,11 +344,11 @@ class Operator(HostsTest):
     def install(self, files, into):
         """Installs files of the workstation on all running nodes, and waits until they have reloaded them."""
         for node in self.members:
+            count = "journalctl -u lockd | grep -c reloaded || true"
+            before = int(node.run(count))  # A node also polls its files, so it may reload them before the signal.
             self.desk.copy_to(node, *files)
             for file, name in zip(files, into):
                 node.run(f"install -o lockd -m 0600 {Path(file).name} /etc/lockd/{name}")
-            count = "journalctl -u lockd | grep -c reloaded || true"
-            before = int(node.run(count))
             node.run("systemctl reload lockd")
             self.wait_for(f"[ $({count}) -gt {before} ]", node)
 
