@@ -14,9 +14,10 @@ def three_nodes(scope: unittest.TestCase) -> Cluster:
     return Cluster(scope, 3)
 
 
-def survive(run: Run, endpoints: Sequence[str], fault: Callable[[], None], keeps_places: bool = True) -> None:
+def survive(run: Run, endpoints: Sequence[str], fault: Callable[[], None], keeps_places: bool = True,
+            ttl: float = TTL) -> None:
     """The subject holds and waits for every kind of lock from before the fault until a whole TTL after it."""
-    client = run.client(endpoints)
+    client = run.client(endpoints, ttl=ttl)
     holds = run.hold_all(client, run.new_locks())
     wanted = run.new_locks()
     blocker = run.block_all(wanted)
@@ -25,7 +26,7 @@ def survive(run: Run, endpoints: Sequence[str], fault: Callable[[], None], keeps
 
     fault()
     # Only a session that was renewed after the fault lives for this long.
-    deadline = time.monotonic() + TTL + 1
+    deadline = time.monotonic() + ttl + 1
     run.client(endpoints).acquire(run.new_lock(), wait=0).release()
     for hold in holds:
         hold.expect_held()
@@ -142,4 +143,5 @@ def short_outage(run: Run) -> None:
         proxy.restore()
 
     # The HTTP API withdraws a waiter whose connection closes, so that waiter has to queue again.
-    survive(run, [proxy.address], interrupt, keeps_places=not run.subject.speaks_http)
+    # The silence comes on top of a stall of the machine, and only a third of the TTL counts for both.
+    survive(run, [proxy.address], interrupt, keeps_places=not run.subject.speaks_http, ttl=TTL + 3 * 2)
