@@ -78,7 +78,6 @@ absl::Status CallSink(Client::SnapshotSink& sink, absl::string_view content) {
 }
 
 // The sink runs outside the strand, so that a slow disk delays no keep-alive.
-// NOLINTBEGIN(clang-analyzer-core.NullDereference): clang 14 treats Asio's promise as uninitialized
 asio::awaitable<absl::Status> FeedSink(const client::Loop& loop, Client::SnapshotSink& sink,
                                        absl::string_view content) {
   const auto start = [&](auto resume) {
@@ -94,7 +93,6 @@ asio::awaitable<absl::Status> FeedSink(const client::Loop& loop, Client::Snapsho
           start, asio::use_awaitable);
   co_return status;
 }
-// NOLINTEND(clang-analyzer-core.NullDereference)
 
 }  // namespace
 

@@ -75,7 +75,6 @@ asio::awaitable<void> Serve(lockd::Client& client, tcp::socket socket) {
   }
 }
 
-// NOLINTBEGIN(clang-analyzer-core.NullDereference): clang 14 treats Asio's promise as uninitialized
 asio::awaitable<void> Listen(lockd::Client& client, tcp::acceptor acceptor) {
   for (;;) {
     auto [error, socket] = co_await acceptor.async_accept(asio::as_tuple(use_awaitable));
@@ -86,7 +85,6 @@ asio::awaitable<void> Listen(lockd::Client& client, tcp::acceptor acceptor) {
     }
   }
 }
-// NOLINTEND(clang-analyzer-core.NullDereference)
 
 // The election cancels this coroutine when the leadership is lost, so Sleep then throws.
 asio::awaitable<void> Lead(const lockd::DistributedLock& lead) {

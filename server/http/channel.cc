@@ -73,7 +73,6 @@ bool Channel::has_timed_out() const {
   return SteadyClock::now() >= timed_->deadline;
 }
 
-// NOLINTBEGIN(clang-analyzer-core.NullDereference): clang 14 treats Asio's promise as uninitialized
 asio::awaitable<bool> Channel::Read(std::string* plaintext) {
   const bool is_open = co_await Receive(&received_);
   if (!is_open) co_return false;
@@ -82,7 +81,6 @@ asio::awaitable<bool> Channel::Read(std::string* plaintext) {
   const bool is_sent = co_await Send(codec_->TakeOutput());
   co_return is_understood ? is_sent : false;
 }
-// NOLINTEND(clang-analyzer-core.NullDereference)
 
 bool Channel::Decode(std::string* plaintext) {
   if (context_ != nullptr) {

@@ -14,8 +14,12 @@ ROOT = Path(__file__).resolve().parent.parent.parent
 GOOD = "int Twice(int number) {\n  return 2 * number;\n}\n"
 # 0 for a null pointer.
 BAD = "int* Nothing() {\n  return 0;\n}\n"
-# Only clang's analyzer, which follows each path through a function, sees this one.
-PATH = "int %s(const int* number) {\n  return number == nullptr ? *number : 1;\n}\n"
+NAMED = "int* %s() {\n  return 0;\n}\n"
+UNGUARDED = """struct __attribute__((capability("mutex"))) Mutex {};
+Mutex mutex;
+int count __attribute__((guarded_by(mutex)));
+int Count() { return count; }
+"""
 
 
 class Repository:
@@ -31,9 +35,9 @@ class Repository:
         self.compile("any.cc")
         self.commit(ancient_cc=BAD, ancient_sh="#!/bin/sh\necho $1\n")
         self.git("tag", "FIRST_LINTED")
-        self.git("tag", "LAST_RELEASE")
+        self.git("tag", "LAST_PASSED")
         script = (self.path / "tools/dev/lint").read_text()
-        self.write("tools/dev/lint", re.sub(r'(?m)^(FIRST_LINTED|LAST_RELEASE) = "\w+"', r'\1 = "\1"', script))
+        self.write("tools/dev/lint", re.sub(r'(?m)^(FIRST_LINTED|LAST_PASSED) = "\w+"', r'\1 = "\1"', script))
 
     def compile(self, *files: str) -> None:
         """Says in the compilation database that these are compiled, all with the same options."""
@@ -95,23 +99,27 @@ class Lint(unittest.TestCase):
         self.repository.write("tests/bench/untyped.py", "def helper(argument):\n    return argument\n")
         self.assertIn("==== mypy tests/bench/untyped.py", self.expect(1, "2 with findings", "HEAD"))
 
-    def test_by_default_every_change_since_the_release_counts(self) -> None:
+    def test_by_default_every_change_since_the_recorded_commit_counts(self) -> None:
         self.repository.commit(released_cc=BAD, touched_cc=BAD)
-        self.repository.git("tag", "-f", "LAST_RELEASE")
+        self.repository.git("tag", "-f", "LAST_PASSED")
         self.repository.commit(touched_cc=BAD + "// Only a comment is new.\n")
         for number in range(50):
             self.repository.commit(notes_txt=str(number))
         self.assertEqual(self.places(self.expect(1, "1 checks")), ["touched.cc:2:10"])
         self.assertCountEqual(self.places(self.expect(1, "2 checks", "--all")), ["released.cc:2:10", "touched.cc:2:10"])
-        self.assertEqual(self.places(self.expect(1, "1 checks", "--all", "--only=rel")), ["released.cc:2:10"])
 
     def test_an_old_file_stays_old_if_it_is_moved_and_changed(self) -> None:
         self.repository.git("mv", "ancient.cc", "moved.cc")
         self.repository.commit()
-        self.repository.commit(moved_cc=BAD + GOOD + PATH % "Long")
-        self.expect(0, "0 checks", "--all")
+        self.repository.commit(moved_cc=BAD + GOOD + NAMED % "Long")
+        self.expect(0, "0 with findings", "--all")
         self.repository.commit(ancient_cc=BAD + "// Another file with the old name.\n")
         self.expect(1, "==== clang-tidy-14 ancient.cc")
+
+    def test_an_unguarded_access_is_a_finding_in_new_and_old_files(self) -> None:
+        self.repository.commit(ancient_cc=BAD + UNGUARDED, new_cc=UNGUARDED)
+        output = self.expect(1, "clang-diagnostic-thread-safety")
+        self.assertCountEqual(self.places(output), ["ancient.cc:7:22", "new.cc:4:22"], output)
 
     def test_c_is_checked(self) -> None:
         self.repository.commit(new_c="int First(int a) {\n  if (a);\n    return 1;\n}\n")
@@ -120,20 +128,19 @@ class Lint(unittest.TestCase):
     def test_files_of_one_batch_are_checked_at_once_and_no_others_of_it(self) -> None:
         self.repository.compile("alone.cc", "build/lint/batch_1.cc")
         self.repository.write("build/lint/batch_1.cc", '#include "old.cc"\n#include "one.cc"\n#include "two.cc"\n')
-        header = "#pragma once\ninline " + PATH
-        self.repository.commit(old_cc=BAD + PATH % "Old", old_h=header % "InOldHeader")
-        self.repository.commit(one_cc='#include "old.h"\n' + PATH % "One", two_cc=PATH % "Two", alone_cc=GOOD)
-        output = self.expect(1, "2 checks", "--analyzer", "HEAD~1")
-        self.assertCountEqual(self.places(output), ["one.cc:3:30", "two.cc:2:30"], output)
+        header = "#pragma once\ninline " + NAMED
+        self.repository.commit(old_cc=BAD + NAMED % "Old", old_h=header % "InOldHeader")
+        self.repository.commit(one_cc='#include "old.h"\n' + NAMED % "One", two_cc=NAMED % "Two", alone_cc=GOOD)
+        output = self.expect(1, "2 checks", "HEAD~1")
+        self.assertCountEqual(self.places(output), ["one.cc:3:10", "two.cc:2:10"], output)
 
     def test_a_header_is_checked_through_a_source_that_includes_it(self) -> None:
         self.repository.compile("another.cc", "user.cc")
-        self.repository.commit(another_cc=GOOD, user_cc='#include "shared.h"\nint User(int* number) {\n'
-                                                        "  return Shared(number);\n}\n" + BAD)
-        self.repository.commit(shared_h="#pragma once\ninline " + PATH % "Shared",
+        self.repository.commit(another_cc=GOOD, user_cc='#include "shared.h"\n' + BAD)
+        self.repository.commit(shared_h="#pragma once\ninline " + NAMED % "Shared",
                                unused_h="inline " + BAD.replace("Nothing", "Unused"))
-        output = self.expect(1, "1 checks", "--analyzer", "HEAD~1")
-        self.assertCountEqual(self.places(output), ["shared.h:3:30", "unused.h:2:10"], output)
+        output = self.expect(1, "1 checks", "HEAD~1")
+        self.assertCountEqual(self.places(output), ["shared.h:3:10", "unused.h:2:10"], output)
 
     def test_warnings_of_the_compiler_are_findings(self) -> None:
         self.repository.commit(a_cc=GOOD)

@@ -335,7 +335,7 @@ TEST(EmptyHandleDeathTest, ACallNamesTheMistake) {
   boost::asio::io_context context;
   Client client(context, {});
   const Client other = std::move(client);
-  // NOLINTNEXTLINE(bugprone-use-after-move,clang-analyzer-cplusplus.Move)
+  // NOLINTNEXTLINE(bugprone-use-after-move)
   EXPECT_DEATH((void)client.endpoints(), "Client that was moved from");
 }
 

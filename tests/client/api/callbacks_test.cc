@@ -345,7 +345,7 @@ TEST_F(AsyncCallbacks, HandlersMayBeMoveOnly) {
   int count = 0;
   const auto move_only = [&count] {
     return [&count, one = std::make_unique<int>(1)](const auto&) { count += *one; };
-  };  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): clang 14 misses that the lambda owns it
+  };
   const Watch watch = client_->Watch({.name = "a"});
   watch.Next(move_only());
   client_->OpenSession({}, move_only());

@@ -103,7 +103,6 @@ ThreadLoad::~ThreadLoad() {
   for (std::thread& thread : threads_) thread.join();
 }
 
-// NOLINTBEGIN(clang-analyzer-optin.cplusplus.VirtualCall): Asio's stream flushes when destroyed
 void ThreadLoad::Open(absl::AnyInvocable<void(absl::Status)> done) {
   if (HasPrograms(arguments_.workload)) {
     // One cycle at each address shows a wrong one before the load starts.
@@ -138,7 +137,6 @@ void ThreadLoad::Open(absl::AnyInvocable<void(absl::Status)> done) {
   }
   done(absl::OkStatus());
 }
-// NOLINTEND(clang-analyzer-optin.cplusplus.VirtualCall)
 
 void ThreadLoad::Start() {
   is_running_ = true;
@@ -213,7 +211,6 @@ std::unique_ptr<Program> ThreadLoad::NewProgram(uint32_t client) const {
   return NewLibraryProgram(WithLoadSession(arguments_.client), stop_acquires_.get_token());
 }
 
-// NOLINTBEGIN(clang-analyzer-cplusplus.NewDeleteLeaks): clang 14 misses that `program` is freed
 void ThreadLoad::Work(uint32_t client) {
   const std::unique_ptr<Program> program =
       HasPrograms(arguments_.workload) ? NewProgram(client) : nullptr;
@@ -247,7 +244,6 @@ void ThreadLoad::Work(uint32_t client) {
     report_at = now + kReportEvery;
   }
 }
-// NOLINTEND(clang-analyzer-cplusplus.NewDeleteLeaks)
 
 void ThreadLoad::Hold(Resource* resource, Sections& sections) {
   const bool is_shared =
