@@ -1,5 +1,4 @@
-# Runs the jobs of .ci/run: the default job on each push and pull request, those with fresh seeds every night, and the
-# others on Sundays, unless they have passed for this commit.
+# Runs the jobs of .ci/run that .github/select_jobs chooses. CONTRIBUTING.md says which ones run when.
 name: CI
 run-name: ${{ github.event.schedule == '17 2 * * 0' && 'Weekly' || '' }} # select_jobs looks for this name
 
@@ -26,6 +25,8 @@ jobs:
       jobs: ${{ steps.list.outputs.jobs }}
     steps:
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
       - id: list
         shell: bash
         run: |
@@ -33,6 +34,10 @@ jobs:
           echo "jobs=$(jq -Rcn '[inputs]' <<<"$names")" >>"$GITHUB_OUTPUT"
         env:
           GH_TOKEN: ${{ github.token }}
+          BASE: >-
+            ${{ github.event.pull_request.base.sha
+            || github.ref_name == github.event.repository.default_branch && github.event.before
+            || format('origin/{0}', github.event.repository.default_branch) }}
           IS_WEEKLY: ${{ github.event.schedule == '17 2 * * 0' }}
 
   run:
@@ -52,6 +57,7 @@ jobs:
       CCACHE_DIR: /var/cache/lockd-ccache
       CCACHE_MAXSIZE: 1G
       LANG: C.UTF-8
+      CACHE: ${{ (startsWith(matrix.job, 'asan') || matrix.job == 'fuzz') && 'asan' || 'ccache' }}
     steps:
       - name: Install git
         run: |
@@ -66,19 +72,19 @@ jobs:
         with:
           micromamba-version: 2.9.0-0
           init-shell: none
-      # All jobs start from the cache of the default job. GitHub deletes a cache that is unused for seven days, so a weekly
-      # job would lose one of its own. The nightly jobs keep this one in use.
+      # Each job starts from the cache of a job that runs on every push. GitHub deletes a cache that is unused for seven days,
+      # so a weekly job would lose one of its own. The nightly jobs keep these two in use.
       - uses: actions/cache/restore@v5
         id: ccache
         with:
           path: /var/cache/lockd-ccache
-          key: ccache-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: ccache-
+          key: ${{ env.CACHE }}-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: ${{ env.CACHE }}-
       - run: .ci/run --full "$JOB"
         env:
           JOB: ${{ matrix.job }}
       - uses: actions/cache/save@v5
-        if: ${{ !cancelled() && matrix.job == 'default' && steps.ccache.outcome == 'success' }}
+        if: ${{ !cancelled() && (matrix.job == 'default' || matrix.job == 'asan_tests') && steps.ccache.outcome == 'success' }}
         with:
           path: /var/cache/lockd-ccache
           key: ${{ steps.ccache.outputs.cache-primary-key }}

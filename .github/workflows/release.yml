@@ -67,7 +67,7 @@ jobs:
           path: /var/cache/lockd-ccache
           key: ccache-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: ccache-
-      - run: .ci/run --full release debian
+      - run: .ci/run --full downloads debian
       - uses: actions/upload-artifact@v7
         with:
           name: dist

@@ -7,7 +7,6 @@ lockd_test(client_test LABEL unit
 
 # The client and real nodes, without sockets and real time: the session machine, and the test kit for users.
 lockd_test(client_cluster_test LABEL scenario EXTRA
-  SEARCHES "FakeClusterTest.KeepsALockForAsLongAsItsClientLives:SessionCluster.ALeaderThatFallsSilentPutsNoHold*"
   SOURCES session/session_cluster_test.cc session/session_scenario_test.cc
           api/cancellation_test.cc testing/fake_cluster_test.cc mutex/mutex_threads_test.cc driver/standbys_test.cc driver/session_links_test.cc
           api/blocking_calls_test.cc api/callbacks_test.cc api/misuse_property_test.cc mutex/mutex_sessions_test.cc api/client_rules_test.cc

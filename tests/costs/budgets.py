@@ -96,12 +96,22 @@ def calls_per_commit(summary: Path) -> dict[str, float]:
     return {name: count / calls["fdatasync"] for name, count in calls.items()}
 
 
-class Budgets(unittest.TestCase):
+class BudgetTest(unittest.TestCase):
     def check(self, what: str, counted: float, budget: float) -> None:
         print(f"{counted:10.1f} of {budget:8}  {what}", flush=True)
         with self.subTest(what):
             self.assertLessEqual(counted, budget)
 
+
+class WorstInputs(BudgetTest):
+    def test_iterations(self) -> None:
+        longest = longest_iterations()
+        self.assertGreater(min(longest.values(), default=0), 10_000, "an input was not counted")
+        for row, counted in longest.items():
+            self.check(f"instructions an iteration, {row}", counted, ITERATION_INSTRUCTIONS)
+
+
+class Budgets(BudgetTest):
     def trace(self, pid: int, summary: Path) -> subprocess.Popen[str]:
         """Counts the system calls of a process until the result gets SIGINT."""
         tracer = subprocess.Popen([*STRACE, summary, "-p", str(pid)], stderr=subprocess.PIPE, text=True)
@@ -153,12 +163,6 @@ class Budgets(unittest.TestCase):
             counted = instructions("Costs.OfTheLargestPolicy", function)
             self.assertGreater(counted, 100, f"{function} was not counted")
             self.check(f"instructions of {function}", counted, budget)
-
-    def test_iterations(self) -> None:
-        longest = longest_iterations()
-        self.assertGreater(min(longest.values(), default=0), 10_000, "an input was not counted")
-        for row, counted in longest.items():
-            self.check(f"instructions an iteration, {row}", counted, ITERATION_INSTRUCTIONS)
 
     def test_system_calls_of_a_single_node(self) -> None:
         tempfile.tempdir = "/dev/shm"

@@ -17,7 +17,7 @@
 #include "tests/enumeration/cluster_script.h"
 #include "tests/enumeration/crash_cluster.h"
 #include "tests/enumeration/crash_plans.h"
-#include "tests/support/search_depth.h"
+#include "tests/support/search_seed.h"
 
 namespace lockd::node {
 namespace {
@@ -158,11 +158,7 @@ TEST_F(ClusterCrash, NoSampledCrashOfOneNodeLosesAnythingAcknowledged) {
 }
 
 TEST_F(ClusterCrash, SlowNoCrashOfAllNodesLosesAnythingAcknowledged) {
-  for (uint64_t seed = 1; seed <= SearchDepth(4); ++seed) {
-    EnumerateCrashesOfAll(seed, /*stride=*/1);
-    if (HasFailure()) return;
-  }
-  std::printf("crash states: %llu (all nodes)\n", static_cast<unsigned long long>(states_));
+  EnumerateCrashesOfAll(FirstSeed(1), /*stride=*/1);
   EXPECT_GE(states_, 3'000u);
 }
 

@@ -1,5 +1,5 @@
 # One libFuzzer program for each way in for what lockd did not write itself; built by the preset
-# `asan` or `asan-quick` only, run by `ctest -L fuzz` there. Seeds are in seeds/<name>/.
+# `asan` only, run by `ctest -L fuzz` there. Seeds are in seeds/<name>/.
 # RUNS is the number of inputs of that test, which should take about five seconds.
 if(NOT LOCKD_FUZZ)
   return()

@@ -32,6 +32,15 @@ def workflow(name):
     return yaml.safe_load((ROOT / f".github/workflows/{name}.yml").read_text())["jobs"]
 
 
+def listed(*group):
+    return set(subprocess.check_output([ROOT / ".ci/run", "--list", *group], text=True).split())
+
+
+def steps_of(jobs):
+    parts = dict(re.findall(r"\[(\w+)\]='([^']*)'", (ROOT / ".ci/jobs.sh").read_text()))
+    return {step for job in jobs for step in parts.get(job, job).split()}
+
+
 class Ci(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -40,7 +49,7 @@ class Ci(unittest.TestCase):
             self.write(name, (ROOT / name).read_text())
         self.write("tools/install_packages", "#!/bin/sh\n")
         self.write(".ci/stages.sh", "stages=(test again); stage_test() { counted tools/test; }; stage_again() { tests release; }")
-        self.write(".ci/jobs.sh", "jobs=(default); job_default() { counted .ci/run; }")
+        self.write(".ci/jobs.sh", "job_default() { counted .ci/run; }")
 
     def write(self, name, text):
         path = self.folder / name
@@ -80,35 +89,68 @@ class Ci(unittest.TestCase):
         self.assertEqual(len(re.findall(r"---- broken\n.*no-such-file", end)), 2, end)
 
     def test_a_job_stops_at_its_first_error_and_the_others_still_report(self):
-        self.write(".ci/jobs.sh", """jobs=(error exits silent liar empty good)
+        self.write(".ci/jobs.sh", """release_jobs=(error both); packaging_jobs=(liar empty good); parts=([both]="exits silent")
+            job_default() { :; }
             job_error() { false; true; }
             job_exits() { exit 3; }
             job_silent() { counted true; }
             job_liar() { counted sh -c 'echo 5 passed, 0 failed; exit 1'; }
             job_empty() { tests release; }
             job_good() { true; }""")
-        output = self.expect(".ci/run --full", 1, "6 passed, 5 failed")
+        output = self.expect(".ci/run --full", 1, "7 passed, 5 failed")
         self.assertEqual(re.findall(r"FAILED  (\w+)", output), ["error", "exits", "silent", "liar", "empty"])
         self.expect(".ci/run --full good", 0, "1 passed, 0 failed")
+        self.expect(".ci/run --full both exits", 1, "0 passed, 2 failed")
+        self.expect(".ci/run --release", 1, "0 passed, 3 failed")
+        self.expect(".ci/run --packaging", 1, "6 passed, 2 failed")
+        self.expect(".ci/run --full good nothing", 2, "Their parts are: exits silent")
 
-    def test_a_failed_preparation_fails_its_stage(self):
-        self.write(".ci/stages.sh", """stages=(first bad good)
-            stage_first() { :; }; stage_bad() { :; }; stage_good() { test -e prepared; }
-            prepare_bad() { echo a finding; false; true; }
-            prepare_good() { touch prepared; }""")
-        self.assertIn("a finding", self.expect(".ci/run", 1, "2 passed, 1 failed"))
+    def test_stages_run_side_by_side_and_each_failure_counts(self):
+        self.write(".ci/stages.sh", """stages=(first reads bad writes killed last)
+            after=([bad]=first [last]='reads killed')
+            stage_first() { mkfifo pipe; }
+            stage_reads() { timeout 60 cat pipe; sleep 1; touch read; }
+            stage_bad() { echo a finding; false; true; }
+            stage_writes() { echo a line | timeout 60 tee pipe; }
+            stage_killed() { kill -9 0; }
+            stage_last() { test -e read; }""")
+        output = self.expect(".ci/run", 1, "4 passed, 2 failed")
+        self.assertEqual(re.findall(r"FAILED  (\w+)", output), ["bad", "killed"])
+        self.assertIn("==== bad\na finding\n", output)
         self.assertIn("a finding", self.expect(".ci/run bad", 1, "0 passed, 1 failed"))
 
+    def test_a_signal_ends_the_programs_of_all_stages(self):
+        self.write(".ci/stages.sh", """stages=(first one two); after=([two]=first)
+            stage_first() { :; }; stage_one() { sh -c 'echo up; exec sleep 600' >pipe; }; stage_two() { stage_one; }""")
+        os.mkfifo(self.folder / "pipe")
+        with subprocess.Popen([".ci/run"], cwd=self.folder, stdout=subprocess.DEVNULL) as run, open(self.folder / "pipe") as pipe:
+            self.assertEqual([pipe.readline(), pipe.readline()], ["up\n", "up\n"])
+            run.terminate()
+            self.assertEqual(pipe.read(), "")
+
+    def test_a_search_takes_fresh_seeds_until_its_time_is_up_or_it_fails(self):
+        self.write(".ci/jobs.sh", (ROOT / ".ci/jobs.sh").read_text() + """
+            seed_offsets=900000000
+            round() { echo "seed $1"; SECONDS=$((SECONDS + 500)); }; job_rounds() { search round; }
+            bad_round() { echo "seed $1"; false; true; }; job_bad() { search bad_round; }""")
+        seeds = re.findall(r"seed (\d+)", self.expect(".ci/run --full rounds bad", 1, "1 passed, 1 failed"))
+        self.assertEqual((len(seeds), len(set(seeds))), (4, 4))
+
     def test_every_real_job_and_stage_is_listed(self):
-        jobs = subprocess.check_output([ROOT / ".ci/run", "--list"], text=True).split()
-        self.assertCountEqual(jobs, re.findall(r"(?m)^job_(\w+)\(\)", (ROOT / ".ci/jobs.sh").read_text()))
+        self.assertCountEqual(steps_of(listed()), re.findall(r"(?m)^job_(\w+)\(\)", (ROOT / ".ci/jobs.sh").read_text()))
         stages = (ROOT / ".ci/stages.sh").read_text()
         self.assertCountEqual(re.search(r"stages=\(([^)]*)", stages)[1].split(), re.findall(r"(?m)^stage_(\w+)\(\)", stages))
+
+    def test_the_table_of_changes_has_real_paths_and_leads_to_every_job(self):
+        table = (ROOT / "CONTRIBUTING.md").read_text().partition("### Which jobs to run")[2].partition("\n#")[0]
+        paths, jobs = (re.findall("`([^`]+)`", "".join(column)) for column in zip(*re.findall(r"(?m)^\|(.*)\|(.*)\|", table)))
+        self.assertEqual([path for path in paths if not (ROOT / path).exists()], [])
+        self.assertEqual(steps_of(jobs), steps_of(listed()) - {"default"})
 
     def test_the_workflows_give_every_job_micromamba_and_a_compiler_cache(self):
         ci, release = workflow("ci")["run"], workflow("release")["build"]
         self.assertEqual(release["container"], ci["container"])
-        self.assertEqual(release["env"], ci["env"])
+        self.assertLessEqual(release["env"].items(), ci["env"].items())
         for job, caches in ((ci, ["restore", "save"]), (release, ["restore"])):
             self.assertEqual([step for step in job["steps"] if "if" in step and "cache/save" not in step["uses"]], [])
             steps = {step["uses"].split("@")[0]: step for step in job["steps"] if "uses" in step}
@@ -123,7 +165,7 @@ class Ci(unittest.TestCase):
             done = subprocess.run(["bash", "-ec", check], cwd=ROOT, env=os.environ | {"GITHUB_REF_NAME": tag}, capture_output=True)
             self.assertEqual(done.returncode, status, tag)
 
-    def test_a_release_is_published_only_after_the_default_job_and_its_build(self):
+    def test_a_release_is_published_only_after_its_tests_and_its_build(self):
         jobs = workflow("release")
         self.assertCountEqual(jobs["publish"]["needs"], ["test", "build"])
         self.assertEqual(jobs["test"]["uses"], "./.github/workflows/ci.yml")
@@ -134,37 +176,46 @@ class Ci(unittest.TestCase):
         refusal = subprocess.run([ROOT / "tools/release", "nothing"], text=True, capture_output=True)
         self.assertEqual(refusal.returncode, 2)
         [jobs] = re.findall(r"\.ci/run --full ([\w ]+)", str(workflow("release")["build"]))
-        bodies = subprocess.check_output(["bash", "-c", 'source .ci/jobs.sh; declare -f "${@/#/job_}"', "-", *jobs.split()],
+        bodies = subprocess.check_output(["bash", "-c", 'declare -A parts; source .ci/jobs.sh; declare -f "${@/#/job_}"', "-", *jobs.split()],
                                          cwd=ROOT, text=True)
         self.assertCountEqual(" ".join(re.findall(r"tools/release ([\w ]+)", bodies)).split(),
                               refusal.stderr.partition("the parts are:")[2].split())
 
 
 class Selection(unittest.TestCase):
-    others = set(subprocess.check_output([ROOT / ".ci/run", "--list"], text=True).split()) - {"default"}
+    others = listed() - {"default"}
+    every_push = {"default", "asan_tests"}
 
-    def select(self, event, weekly="false", commit="new"):
+    def select(self, event, weekly="false", commit="new", ref="branch", changed=""):
         """The weekly run has passed for the commit `old`, and a nightly run for `new` too. GitHub fails for any other."""
-        gh = Path(self.enterContext(tempfile.TemporaryDirectory())) / "gh"
-        gh.write_text("""#!/bin/sh
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / "gh").write_text("""#!/bin/sh
             case $* in *'success --commit old '*) echo CI; echo Weekly ;; *'--commit new '*) echo CI ;; *) exit 1 ;; esac""")
-        gh.chmod(0o755)
-        env = {"PATH": f"{gh.parent}:{os.environ['PATH']}", "GITHUB_EVENT_NAME": event, "GITHUB_SHA": commit, "IS_WEEKLY": weekly}
+        (folder / "git").write_text("#!/bin/sh\n" + ("exit 128" if changed is None else f"printf '{changed}'"))
+        for program in folder.iterdir():
+            program.chmod(0o755)
+        env = {"PATH": f"{folder}:{os.environ['PATH']}", "GITHUB_EVENT_NAME": event, "GITHUB_SHA": commit, "IS_WEEKLY": weekly,
+               "GITHUB_REF_TYPE": ref, "BASE": "before"}
         return set(subprocess.check_output([ROOT / ".github/select_jobs"], env=env, text=True).split())
 
-    def test_a_change_runs_the_default_job_and_a_manual_start_the_others(self):
-        self.assertEqual(self.select("push"), {"default"})
-        self.assertEqual(self.select("pull_request"), {"default"})
+    def test_a_change_runs_the_default_job_asan_and_the_packaging_of_its_files(self):
+        for event in ("push", "pull_request"):
+            self.assertEqual(self.select(event), self.every_push)
+            self.assertEqual(self.select(event, changed="consensus/raft/raft.cc\nREADME.md\n"), self.every_push)
+            self.assertEqual(self.select(event, changed="server/http/page/a deleted file\n.github/select_jobs\n"),
+                             self.every_push | {"browser", "workflow"})
+        self.assertEqual(self.select("push", changed=None), self.every_push | listed("--packaging"))
+
+    def test_a_tag_runs_the_release_check_and_the_packaging(self):
+        self.assertEqual(self.select("push", ref="tag"), {"default"} | listed("--release") | listed("--packaging"))
+
+    def test_a_manual_start_runs_the_others(self):
         self.assertEqual(self.select("workflow_dispatch", commit="old"), self.others)
 
-    def test_a_night_runs_the_jobs_that_read_the_date(self):
-        functions = subprocess.check_output(["bash", "-c", "source .ci/jobs.sh; declare -f"], cwd=ROOT, text=True)
-        bodies = dict(re.findall(r"(?ms)^(\w+) \(\) $(.*?)^}", functions))
-        callers = {"date"}
-        for _ in bodies:
-            callers |= {name for name, body in bodies.items() if callers & set(re.findall(r"\w+", body))}
+    def test_a_night_runs_the_searches(self):
         for commit in ("old", "new"):
-            self.assertEqual(self.select("schedule", commit=commit), {job for job in self.others if f"job_{job}" in callers})
+            self.assertEqual(self.select("schedule", commit=commit), {"seeds", "fuzz", "random_faults"})
+        self.assertLessEqual(self.select("schedule") | self.every_push, steps_of(listed()))
 
     def test_a_week_adds_the_others_only_after_a_change(self):
         self.assertEqual(self.select("schedule", "true", "new"), self.others)

@@ -15,4 +15,4 @@ lockd_test(long_time_test LABEL sim EXTRA OPTIMIZE SOURCES long_time_test.cc lon
   SLOW "*.Slow*" TIMEOUT 600)
 
 lockd_test(sim_test LABEL sim EXTRA SOURCES client_checks_test.cc disk_shadow_test.cc log_checker_test.cc sim_test.cc DEPS lockd_sim
-  SLOW "*.Slow*" SEARCHES "Simulation.FirstSeeds*:Simulation.TheSameSeed*:Simulation.AWatcher*:Simulation.OmittedFaults*" TIMEOUT 600)
+  SLOW "*.Slow*" TIMEOUT 600)

@@ -19,9 +19,7 @@ option(LOCKD_BATCHES "Compile several sources of a library as one unit, which ta
 option(LOCKD_LINK_ARCHIVES "Link the C++ libraries into the programs, if Abseil and protobuf have static libraries" ON)
 option(LOCKD_STATIC "Link the programs statically, as tools/release does" OFF)
 option(LOCKD_FUZZ "Build the fuzz targets (clang only)" OFF)
-option(LOCKD_SANITIZE_POINTERS "With the sanitizer `undefined`, check pointers too: null, alignment, overflow, dynamic type" ON)
 set(LOCKD_SANITIZE "" CACHE STRING "Sanitizers of the whole build: address;undefined or thread")
-set(LOCKD_SELDOM_RUN_FLAGS "" CACHE STRING "Compiler flags for code that is not on the path of a lock")
 
 # Checkouts in different folders share the compiler cache: paths below the checkout are made relative
 # before hashing, and the binaries say `consensus/raft/raft.cc`, wherever they were built. Its depend mode
@@ -89,10 +87,6 @@ if(LOCKD_SANITIZE)
   if(CMAKE_CXX_COMPILER_ID MATCHES "Clang" AND sanitizers MATCHES "undefined")
     # What it puts before each function clang 14 cannot put before a coroutine.
     target_compile_options(lockd_options INTERFACE -fno-sanitize=function)
-  endif()
-  if(NOT LOCKD_SANITIZE_POINTERS)
-    # These checks precede every member access and prevent inlining. They add half to the time to build and to run.
-    target_compile_options(lockd_options INTERFACE -fno-sanitize=null,alignment,vptr,pointer-overflow,object-size)
   endif()
   target_link_options(lockd_options INTERFACE -fsanitize=${sanitizers})
   if(sanitizers MATCHES "thread")
@@ -173,11 +167,10 @@ function(lockd_library name)
 endfunction()
 
 # lockd_seldom_run(LIBRARY ...): targets that are not on the path of a lock. To compile faster, they are optimised for
-# size. The preset asan-quick does not optimise them at all. The preset asan must: otherwise JSON is too slow for the
-# tests that fill the buffers of the HTTP API.
+# size.
 function(lockd_seldom_run)
   foreach(library IN LISTS ARGN)
-    target_compile_options(${library} PRIVATE $<$<CONFIG:Release>:-Os> ${LOCKD_SELDOM_RUN_FLAGS})
+    target_compile_options(${library} PRIVATE $<$<CONFIG:Release>:-Os>)
   endforeach()
 endfunction()
 
@@ -207,7 +200,7 @@ function(lockd_program name)
 endfunction()
 
 # lockd_test(NAME LABEL unit|scenario|sim|e2e|hygiene|fuzz SOURCES ... DEPS ...
-#            [EXTRA] [SLOW filter] [SEARCHES filter] [OPTIMIZE] [TIMEOUT seconds])
+#            [EXTRA] [SLOW filter] [OPTIMIZE] [TIMEOUT seconds])
 #
 # A GoogleTest program; ctest knows each test in it. Every program parses the same large headers, so add a new file to an
 # existing program where you can. Tests belong to one of three sets:
@@ -220,11 +213,8 @@ endfunction()
 # A test that takes more than a second is slow, unless it is the only smoke test of something. A program is EXTRA if it
 # tests the test tools, or if it costs much more to build than it adds to the fast set. `ctest -L sim` runs all three
 # sets. The code of tests is compiled without optimisation, except with OPTIMIZE, which is for long searches.
-#
-# SEARCHES is a GoogleTest filter for tests that are not slow, but take more than 10 s with a sanitizer. Their label ends
-# in -search. They stay in their set, and only `.ci/run --full` repeats them with sanitizers.
 function(lockd_test name)
-  cmake_parse_arguments(arg "EXTRA;OPTIMIZE" "LABEL;TIMEOUT;SLOW;SEARCHES" "SOURCES;DEPS" ${ARGN})
+  cmake_parse_arguments(arg "EXTRA;OPTIMIZE" "LABEL;TIMEOUT;SLOW" "SOURCES;DEPS" ${ARGN})
   if(NOT arg_LABEL MATCHES "^(unit|scenario|sim|e2e|hygiene|fuzz)$" OR arg_UNPARSED_ARGUMENTS)
     message(FATAL_ERROR "lockd_test(${name}): LABEL ${arg_LABEL}, unknown ${arg_UNPARSED_ARGUMENTS}")
   endif()
@@ -267,14 +257,9 @@ function(lockd_test name)
   if(arg_LABEL STREQUAL e2e)
     add_dependencies(threaded_tests ${name})
   endif()
-  set(excluded ${arg_SLOW} ${arg_SEARCHES})
-  list(JOIN excluded ":" excluded)
-  lockd_discover_tests(${name} "*-${excluded}" ${label} ${arg_TIMEOUT})
+  lockd_discover_tests(${name} "*-${arg_SLOW}" ${label} ${arg_TIMEOUT})
   if(arg_SLOW)
     lockd_discover_tests(${name} "${arg_SLOW}" ${arg_LABEL}-slow ${arg_TIMEOUT})
-  endif()
-  if(arg_SEARCHES)
-    lockd_discover_tests(${name} "${arg_SEARCHES}" ${label}-search ${arg_TIMEOUT})
   endif()
 endfunction()
 
@@ -286,7 +271,7 @@ endfunction()
 
 include(LockdScriptTests)
 
-# lockd_fuzzer(NAME RUNS count SOURCES ... DEPS ...): a libFuzzer program, built only by the asan presets (target
+# lockd_fuzzer(NAME RUNS count SOURCES ... DEPS ...): a libFuzzer program, built only by the preset asan (target
 # `fuzzers` builds all). Its seeds are the files below tests/fuzz/seeds/NAME/, if there are any.
 function(lockd_fuzzer name)
   cmake_parse_arguments(arg "" "RUNS" "SOURCES;DEPS" ${ARGN})
@@ -300,6 +285,30 @@ function(lockd_fuzzer name)
   add_test(NAME fuzz/${name} WORKING_DIRECTORY ${PROJECT_BINARY_DIR}
     COMMAND ${PROJECT_SOURCE_DIR}/tests/fuzz/smoke.sh $<TARGET_FILE:${name}> ${PROJECT_SOURCE_DIR}/tests/fuzz/seeds/${name} ${arg_RUNS})
   set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT 300)
+endfunction()
+
+# lockd_all_except(NAME TARGET...): adds the target NAME, which builds the programs and shared libraries of `all`, except
+# these. Called after all other targets.
+function(lockd_all_except name)
+  add_custom_target(${name})
+  set(folders ${PROJECT_SOURCE_DIR})
+  while(folders)
+    list(POP_FRONT folders folder)
+    get_directory_property(is_excluded DIRECTORY ${folder} EXCLUDE_FROM_ALL)
+    if(is_excluded)
+      continue()
+    endif()
+    get_directory_property(children DIRECTORY ${folder} SUBDIRECTORIES)
+    get_directory_property(targets DIRECTORY ${folder} BUILDSYSTEM_TARGETS)
+    list(APPEND folders ${children})
+    foreach(target IN LISTS targets)
+      get_target_property(type ${target} TYPE)
+      get_target_property(is_excluded ${target} EXCLUDE_FROM_ALL)
+      if(type MATCHES "EXECUTABLE|SHARED" AND NOT is_excluded AND NOT target IN_LIST ARGN)
+        add_dependencies(${name} ${target})
+      endif()
+    endforeach()
+  endwhile()
 endfunction()
 
 # lockd_check_headers(): each header compiles alone. Those with a .cc of the same name do, because that .cc

@@ -4,7 +4,7 @@
     tools/dev/test_table.py check              reports folders and tests that the table lacks
     tools/dev/test_table.py files PATH...      prints the sources and the test files for `tools/test PATH...`
     tools/dev/test_table.py commands PATH...   prints the commands for the tests that ctest does not run
-    tools/dev/test_table.py further PATH...    prints the commands of the column "Further checks"
+    tools/dev/test_table.py jobs PATH...       prints the CI jobs that the table of CONTRIBUTING.md has for these paths
 """
 
 import os
@@ -17,6 +17,8 @@ from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = Path("tests/README.md")
+JOBS_PAGE = Path("CONTRIBUTING.md")
+CODE = re.compile("`([^`]+)`")
 PRODUCT = ("protocol", "consensus", "server", "client", "tools")
 # Each test in these folders belongs to a row.
 FILED_BY_SUBJECT = tuple(f"tests/{name}/" for name in (*PRODUCT, "e2e"))
@@ -28,7 +30,6 @@ class Row(NamedTuple):
     folders: list[Path]
     tests: list[Path]
     commands: list[str]
-    further: list[str]
 
 
 def is_test(path: Path) -> bool:
@@ -45,12 +46,23 @@ def tests_in(folder: Path) -> list[Path]:
 
 
 def read_rows() -> Iterator[Row]:
-    code = re.compile("`([^`]+)`")
     section = PAGE.read_text().partition("\n## From a folder to its tests\n")[2].partition("\n## ")[0]
-    for folders, tests, further in re.findall(r"(?m)^\| *(`[^|]*)\|([^|]*)\|([^|]*)\|", section):
+    for folders, tests in re.findall(r"(?m)^\| *(`[^|]*)\|([^|]*)\|", section):
         links = [Path(os.path.normpath(PAGE.parent / link)) for link in re.findall(r"\]\(([^)]+)\)", tests)]
         files = [file for link in links for file in (tests_in(link) if link.is_dir() else [link])]
-        yield Row([Path(name) for name in code.findall(folders)], files, code.findall(tests), code.findall(further))
+        yield Row([Path(name) for name in CODE.findall(folders)], files, CODE.findall(tests))
+
+
+def read_jobs() -> Iterator[tuple[Path, list[str]]]:
+    """Yields each path in the table of jobs, with the jobs of its row."""
+    section = JOBS_PAGE.read_text().partition("\n### Which jobs to run\n")[2].partition("\n#")[0]
+    for paths, jobs in re.findall(r"(?m)^\|([^|]*)\|([^|]*)\|", section):
+        yield from ((Path(path), CODE.findall(jobs)) for path in CODE.findall(paths))
+
+
+def jobs_for(path: Path) -> list[str]:
+    """The path may have been deleted. A folder also gets the jobs of its contents."""
+    return [job for listed, jobs in read_jobs() if path.is_relative_to(listed) or listed.is_relative_to(path) for job in jobs]
 
 
 def rows_for(path: Path) -> list[Row]:
@@ -61,7 +73,7 @@ def rows_for(path: Path) -> list[Row]:
         mirrored = path.relative_to("tests")
         if not is_test(path):
             return rows_for(mirrored) if path.is_dir() else []
-        return [row for row in read_rows() if mirrored.parent in row.folders and not row.tests] or [Row([], [path], [], [])]
+        return [row for row in read_rows() if mirrored.parent in row.folders and not row.tests] or [Row([], [path], [])]
     if path.is_file():
         return [row for row in read_rows() if path.parent in row.folders]
     return [row for row in read_rows() if any(folder.is_relative_to(path) for folder in row.folders)]
@@ -94,7 +106,7 @@ def problems() -> Iterator[str]:
 def answer(question: str, row: Row) -> list[str]:
     if question == "files":
         return [str(file) for path in row.folders + row.tests for file in files_in(path)]
-    return row.commands if question == "commands" else row.further
+    return row.commands
 
 
 def main(question: str = "", *names: str) -> int:
@@ -105,7 +117,10 @@ def main(question: str = "", *names: str) -> int:
         found = [f"{PAGE}: {problem}\n" for problem in problems()]
         sys.stdout.writelines(found)
         return 1 if found else 0
-    if question not in ("files", "commands", "further"):
+    if question == "jobs":
+        sys.stdout.writelines(f"{job}\n" for job in dict.fromkeys(job for path in paths if path.parts for job in jobs_for(path)))
+        return 0
+    if question not in ("files", "commands"):
         print(__doc__, file=sys.stderr)
         return 2
     lines: list[str] = []

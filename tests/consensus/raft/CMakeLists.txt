@@ -1,4 +1,4 @@
-lockd_test(raft_test LABEL unit SEARCHES MembershipSchedule.TheGroupAlwaysComesBack
+lockd_test(raft_test LABEL unit
   SOURCES group.cc candidate_test.cc describe_test.cc follower_test.cc invariants_test.cc leader_test.cc progress_test.cc
     configuration_test.cc configuration_change_test.cc configuration_schedule_test.cc
     quorum_test.cc raft_log_test.cc raft_test.cc read_index_test.cc snapshot_test.cc transfer_test.cc

@@ -2,7 +2,7 @@
 lockd_library(lockd_node_env SOURCES node_env.cc node_env_relays.cc snapshots/snapshot_cluster.cc test_client.cc
   DEPS lockd_node lockd_storage lockd_mem_file_system GTest::gtest)
 
-lockd_test(node_test LABEL unit SEARCHES Time.WithALongHeartbeatAYearIsFewTurns
+lockd_test(node_test LABEL unit
   SOURCES
     housekeeping_test.cc
     replication/cluster_clock_test.cc

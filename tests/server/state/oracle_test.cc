@@ -15,7 +15,7 @@
 #include "tests/support/command_stream.h"
 #include "tests/support/describe_state.h"
 #include "tests/support/oracle_check.h"
-#include "tests/support/search_depth.h"
+#include "tests/support/search_seed.h"
 
 namespace lockd::state {
 namespace {
@@ -62,11 +62,11 @@ TEST(Oracle, AgreesOnAFewLongStreams) {
 }
 
 TEST(OracleSlow, AgreesOnVeryManyShortStreams) {
-  ExpectNoDifference(1'000'000, SearchDepth(6'000), 80);
+  ExpectNoDifference(FirstSeed(1'000'000), 1'500, 80);
 }
 
 TEST(OracleSlow, AgreesOnManyLongStreams) {
-  ExpectNoDifference(2'000'000, SearchDepth(60), 4'000);
+  ExpectNoDifference(FirstSeed(2'000'000), 15, 4'000);
 }
 
 using Tally = std::map<std::string, int>;

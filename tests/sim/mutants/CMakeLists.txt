@@ -41,7 +41,7 @@ endif()
 lockd_program(sim_mutants SOURCES main.cc hunt.cc ${mutated_batches} DEPS lockd_sim lockd_sim_programs CLI11::CLI11)
 target_compile_options(sim_mutants PRIVATE $<$<CONFIG:Release>:-O1>)  # It takes longer to build than to run.
 
-# The control, and two that are found at once; CI runs `sim_mutants --all`.
+# The control, and two that are found at once; the release check runs `sim_mutants --all`.
 function(mutant_test name)
   add_test(NAME sim_mutants/${name} COMMAND ${ARGN})
   set_tests_properties(sim_mutants/${name} PROPERTIES LABELS sim-extra TIMEOUT 300)

@@ -6,6 +6,7 @@
 #include <iostream>
 
 #include "absl/strings/numbers.h"
+#include "tests/support/search_seed.h"
 
 namespace lockd::sim {
 namespace {
@@ -21,7 +22,8 @@ TEST(Programs, SlowSeedsBreakNothingAndReachEverything) {
     ASSERT_TRUE(absl::SimpleAtoi(asked, &seeds));
   }
   ProgramCounts all;
-  for (uint64_t seed = 1; seed <= seeds; ++seed) {
+  const uint64_t first = FirstSeed(1);
+  for (uint64_t seed = first; seed < first + seeds; ++seed) {
     std::cerr << "seed " << seed << '\n';
     for (const auto& [kind, count] : RunPrograms(seed)) all[kind] += count;
   }

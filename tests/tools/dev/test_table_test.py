@@ -11,10 +11,10 @@ ROOT = Path(__file__).resolve().parents[3]
 TABLE = """
 ## From a folder to its tests
 
-| `server/a` | [server/a/](server/a), [script](e2e/script_test.py) | `a long job` |
-| `server/b` | [server/b/](server/b) | |
-| `client/other` | `sh client/other/suite` | |
-| `tools`, `tools/cmake`, `tools/dev` | `true` | |
+| `server/a` | [server/a/](server/a), [script](e2e/script_test.py) |
+| `server/b` | [server/b/](server/b) |
+| `client/other` | `sh client/other/suite` |
+| `tools`, `tools/cmake`, `tools/dev` | `true` |
 """
 PROJECT = {
     "CMakeLists.txt": """cmake_minimum_required(VERSION 3.25)
@@ -31,6 +31,7 @@ PROJECT = {
         lockd_python_test(tests/e2e/script e2e-slow USES wal_dump)
         lockd_script_test(quick unit true)""",
     ".gitignore": "/build/",
+    "CONTRIBUTING.md": "\n### Which jobs to run\n| `server` | `long` |\n| `server/a/one.cc`, `client` | `long`, `wide` |\n| `tools` | `no` |",
     "client/other/suite": "test -x $LOCKD_BIN/lockd",
     "server/a/one.cc": "int One() { return 1; }",
     "server/a/two.cc": "",
@@ -68,7 +69,7 @@ class TinyProject(unittest.TestCase):
 
     def test_a_folder_runs_its_row_and_compiles_only_what_has_changed(self):
         self.write("tests/server/a/new_test.py", "")
-        self.expect("tools/test server/a/", 0, "declares it: tests/server/a/new_test.py\nNot run: a long job\n2 passed, 0 failed")
+        self.expect("tools/test server/a/", 0, "declares it: tests/server/a/new_test.py\nNot run: .ci/run --full long wide\n2 passed, 0 failed")
         self.write("server/a/one.cc", "int One() { return 2; }")
         output = self.expect("cd server/a && ../../tools/test one.cc", 1, "1 passed, 1 failed")
         self.assertEqual(re.findall(r"Building CXX object .*/(\S+)", output), ["one.cc.o"])
@@ -92,7 +93,7 @@ class TinyProject(unittest.TestCase):
         self.write("server/a/new/file.go", "")
         self.write("tests/e2e/new_test.py", "")
         self.write("tests/server/a/new_test.py", "")
-        self.write("tests/README.md", TABLE + "| `server/gone` | | |")
+        self.write("tests/README.md", TABLE + "| `server/gone` | |")
         self.assertEqual(self.expect("tools/dev/test_table.py check", 1, "").replace("tests/README.md: ", "").splitlines(), [
             "the folder server/a/new has no row", "server/gone has a row, but no files", "the row of server/gone names no test",
             "no row leads to tests/e2e/new_test.py", "no CMakeLists.txt or script runs tests/server/a/new_test.py"])

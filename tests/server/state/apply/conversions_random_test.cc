@@ -16,7 +16,7 @@
 #include "protocol/base/random.h"
 #include "tests/support/command_stream.h"
 #include "tests/support/oracle_check.h"
-#include "tests/support/search_depth.h"
+#include "tests/support/search_seed.h"
 
 namespace lockd::state {
 namespace {
@@ -206,11 +206,11 @@ TEST(ConversionsRandom, AreAsTheRulesSay) {
 }
 
 TEST(OracleSlow, AbsentWaitersAreAsTheRulesSay) {
-  ExpectSameConversions(2'000'000, SearchDepth(1'000), 300, /*has_absences=*/true);
+  ExpectSameConversions(FirstSeed(2'000'000), 250, 300, /*has_absences=*/true);
 }
 
 TEST(OracleSlow, ConversionsAreAsTheRulesSay) {
-  ExpectSameConversions(1'000'000, SearchDepth(3'000), 300);
+  ExpectSameConversions(FirstSeed(1'000'000), 750, 300);
 }
 
 }  // namespace

@@ -18,7 +18,7 @@
 #include "server/state/lock_database.h"
 #include "tests/support/command_stream.h"
 #include "tests/support/oracle_check.h"
-#include "tests/support/search_depth.h"
+#include "tests/support/search_seed.h"
 
 namespace lockd::state {
 namespace {
@@ -184,7 +184,7 @@ TEST(LockChangesRandom, TellWhoHasEachLockAndWhoWaits) {
 }
 
 TEST(OracleSlow, ChangesTellWhoHasEachLockAndWhoWaits) {
-  ExpectFollowed(1'000'000, SearchDepth(4'000), 200);
+  ExpectFollowed(FirstSeed(1'000'000), 1'000, 200);
 }
 
 }  // namespace

@@ -14,7 +14,7 @@
 #include "tests/support/command_stream.h"
 #include "tests/support/describe_state.h"
 #include "tests/support/oracle_check.h"
-#include "tests/support/search_depth.h"
+#include "tests/support/search_seed.h"
 #include "tests/support/snapshot_content.h"
 
 namespace lockd::state {
@@ -156,7 +156,7 @@ TEST(SnapshotRandom, IsSoAlsoInLongRuns) {
 }
 
 TEST(OracleSlow, SnapshotsAreTheStateOfTheirMoment) {
-  ExpectAlike(1'000'000, SearchDepth(2'000), 400);
+  ExpectAlike(FirstSeed(1'000'000), 500, 400);
 }
 
 }  // namespace
