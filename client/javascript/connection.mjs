@@ -56,10 +56,10 @@ function readText(path) {
   return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8").replace(/^\uFEFF/, "");
 }
 
-/** @type {(pem: string) => boolean} */
-function isForServers(pem) {
+/** @type {(der: Buffer) => boolean} */
+function isForServers(der) {
   try {
-    return new X509Certificate(pem).keyUsage?.some((usage) => SERVER_USAGES.includes(usage)) ?? true;
+    return new X509Certificate(der).keyUsage?.some((usage) => SERVER_USAGES.includes(usage)) ?? true;
   } catch {
     return false; // A damaged entry does not spoil those before it.
   }
@@ -72,8 +72,9 @@ function isForServers(pem) {
  */
 function trusted(pem) {
   return pem.replace(/-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----/g, (entry, base64) => {
-    if (!isForServers(entry)) return entry;
-    const lines = Buffer.concat([Buffer.from(base64, "base64"), TRUST_FOR_SERVERS]).toString("base64").replace(/.{1,64}/g, "$&\n");
+    const der = Buffer.from(base64, "base64");
+    if (!isForServers(der)) return entry;
+    const lines = Buffer.concat([der, TRUST_FOR_SERVERS]).toString("base64").replace(/.{1,64}/g, "$&\n");
     return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----`;
   });
 }

@@ -500,17 +500,18 @@ function readText(path) {
   if (bytes[0] === 254 && bytes[1] === 255) bytes.swap16();
   return bytes.toString(bytes[0] === 255 && bytes[1] === 254 ? "utf16le" : "utf8").replace(/^\uFEFF/, "");
 }
-function isForServers(pem) {
+function isForServers(der) {
   try {
-    return new import_node_crypto2.X509Certificate(pem).keyUsage?.some((usage) => SERVER_USAGES.includes(usage)) ?? true;
+    return new import_node_crypto2.X509Certificate(der).keyUsage?.some((usage) => SERVER_USAGES.includes(usage)) ?? true;
   } catch {
     return false;
   }
 }
 function trusted(pem) {
   return pem.replace(/-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----/g, (entry, base64) => {
-    if (!isForServers(entry)) return entry;
-    const lines = Buffer.concat([Buffer.from(base64, "base64"), TRUST_FOR_SERVERS]).toString("base64").replace(/.{1,64}/g, "$&\n");
+    const der = Buffer.from(base64, "base64");
+    if (!isForServers(der)) return entry;
+    const lines = Buffer.concat([der, TRUST_FOR_SERVERS]).toString("base64").replace(/.{1,64}/g, "$&\n");
     return `-----BEGIN TRUSTED CERTIFICATE-----
 ${lines}-----END TRUSTED CERTIFICATE-----`;
   });

@@ -42,8 +42,11 @@ class Connection(unittest.TestCase):
             const [ca, cert, key, accessToken] = [caFile, ...Object.values(billing), "billing-cron.token"]
               .map((file) => fs.readFileSync(file, "utf8"));
             fs.writeFileSync("both.pem", cert + key);
+            fs.writeFileSync("one-line.crt", ca.replaceAll("\\n", " "));
             for (const options of [{caFile, ...billing}, {caFile, certFile: "both.pem"}, {caFile, tokenFile: "billing-cron.token"},
-                                   {caFile, accessToken}, {tls: {ca, cert, key}}]) await lock({endpoints, ...options});
+                                   {caFile, accessToken}, {caFile: "one-line.crt", accessToken}, {tls: {ca, cert, key}}]) {
+              await lock({endpoints, ...options});
+            }
             await assert.rejects(lock({endpoints, caFile}), {code: "unauthenticated"});""")
 
     def test_a_password_in_an_endpoint_reaches_a_proxy_and_no_message(self) -> None:
