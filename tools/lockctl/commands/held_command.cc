@@ -41,9 +41,9 @@ const char kHeldStatuses[] =
 
 int HeldCommand::Run(const Arguments& arguments) const {
   // With --json, scripts parse stderr.
-  if (!arguments.json && !lock.quiet) {
+  if (!arguments.json) {
     WarnOfDoubtfulName(names, runs_program());
-    const std::string doubt = lock.period ? lock.period->DoubtOfKey() : "";
+    const std::string doubt = lock.period && !lock.quiet ? lock.period->DoubtOfKey() : "";
     if (!doubt.empty()) PrintMessage(absl::StrCat("warning: ", doubt, "; see also --every"));
   }
   return RunLock(arguments, lock);

@@ -101,7 +101,7 @@ std::string AcquireCommand::Complete(const std::optional<std::vector<std::string
 }
 
 int AcquireCommand::Run(const Arguments& arguments) const {
-  if (!arguments.json && !lock.quiet) WarnOfDoubtfulName(names, runs_program());
+  if (!arguments.json) WarnOfDoubtfulName(names, runs_program());
   return RunAcquire(arguments, lock, lease_file);
 }
 

@@ -148,13 +148,13 @@ class LockFlagsTest(LockctlTest):
             run = self.start("lock", "b", *STEADY, "-c", f"lockctl lock b {flags} --try --quiet -- true")
             self.assertEqual(run.exits(124).err, "")
 
-    def test_doubtful_words_draw_no_hint_with_json_or_quiet(self) -> None:
+    def test_json_draws_no_hint_and_quiet_only_that_of_an_unintended_lock(self) -> None:
         for flag in ("--json", "--quiet"):
             for words in (("lock", "a", "-n", "5", *STEADY, flag, "--", "true"),
                           ("once", "b", "--period=24h", "--keep=1h", *STEADY, flag, "--", "true"),
                           ("acquire", "c", "-n", "6", "--shared", "--ttl=1m", f"--lease-file=lease{flag}", flag)):
                 with self.subTest(words):
-                    self.assertNotIn("warning", self.start(*words).exits(0).err)
+                    self.assertEqual("warning" in self.start(*words).exits(0).err, flag == "--quiet" and "-n" in words)
 
     def test_a_nested_wait_that_can_end_is_not_warned(self) -> None:
         permit = ("a", "--permits=1", "--of=2")
