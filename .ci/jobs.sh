@@ -44,9 +44,10 @@ job_seeds() {
   search try_seeds
 }
 
+# With their fixed seeds. Those of programs_test are the control run of its mutants.
 job_slow_tests() {
   build release
-  tests release -R "$slow_searches" -E "$fresh_searches"
+  tests release -R "$slow_searches"
 }
 
 # The simulator's seeds are long enough, inject every kind of fault, and reach every marked path.
@@ -89,14 +90,14 @@ EOF
 # AddressSanitizer and UndefinedBehaviorSanitizer, for the tests that are not slow. The fuzzers get fixed inputs here.
 job_asan_tests() {
   build asan short_tests fuzzers
-  tests asan -L 'unit|scenario|sim|e2e|fuzz' -LE slow -E '_NOT_BUILT$'
+  tests asan -L 'unit|scenario|sim|e2e|fuzz' -LE slow -E '_NOT_BUILT$' --timeout 300
 }
 
 job_fuzz() {
   build asan fuzzers
-  local count
-  count=$(grep -c '^lockd_fuzzer(' tests/fuzz/CMakeLists.txt)
-  LOCKD_FUZZ_SECONDS=$((60 * search_minutes * cores / count)) tests asan -L '^fuzz$'
+  local seconds
+  seconds=$((60 * search_minutes * cores / $(grep -c '^lockd_fuzzer(' tests/fuzz/CMakeLists.txt)))
+  LOCKD_FUZZ_SECONDS=$seconds tests asan -L '^fuzz$' --timeout $((seconds + 300))
 }
 
 job_tsan() {
@@ -290,4 +291,6 @@ job_measurements() {
   unshare --net tests/bench/failover/measure.py $bin --kills=1 --case=fast
   unshare --net tests/bench/failover/far_member.py $bin --locks=10000 --rate=1000
   tests/bench/failover/pauses.sh --each=1 --failure='crash of the leader'
+  tools/release x86_64
+  tests/bench/static_speed.sh --rounds 1
 }

@@ -2,11 +2,11 @@
 # The stages of the default job. Those after `build` use what it has built.
 source tests/conformance/adapters/lib.sh
 
-stages=(packages run test build e2e unit http fencing site go java languages credentials names once faults
-  lint model simulation costs)
+stages=(packages run test build e2e unit http fencing site costs go java languages credentials names once faults
+  lint model simulation)
 # A stage starts after the one before it, unless this table names others. So three rows of stages that mostly wait run side
 # by side, and those that only compute use the time that they leave. Stages on the command line run one by one.
-after=([http]=build [go]=build [faults]='e2e site once' [lint]=packages [simulation]='build model')
+after=([http]=build [go]=build [faults]='e2e costs once' [lint]=packages [simulation]='build model')
 
 # The default job leaves these tests to the jobs `simulation`, `installs` and `measurements`.
 slow_searches='^(oracle|history|sim|long_time|programs|enumeration)_test/.*Slow|^sim_mutants/'
@@ -28,13 +28,10 @@ stage_test() { counted tools/test; }
 
 stage_build() { build_preset release default_job example_fenced_postgres; }
 
-# The rest of the stage runs only when a processor would otherwise be idle.
-yield_processors() { chrt --idle --pid 0 "$BASHPID"; }
-
 # The tests that tools/test leaves out: first those with real nodes, which mostly wait, and then the others.
 stage_e2e() { tests release -L 'e2e-(slow|extra)' -E "$installations" -j $((cores + 3)); }
 stage_unit() {
-  yield_processors
+  renice -n 10 "$BASHPID" >/dev/null # At idle priority, they could exceed their time limits.
   tests release -L 'slow|extra' -LE e2e -E "$slow_searches|$benchmark_tests"
 }
 
@@ -52,6 +49,12 @@ stage_fencing() {
 
 # The manual's site, with all its links.
 stage_site() { /usr/bin/python3 -B tests/docs/site_test.py; }
+
+# Instructions and system calls for a lock, against their budgets. The tests have counted its allocations.
+stage_costs() {
+  python_test tests/costs/budgets.py Budgets
+  PYTHONPATH=$root/tests/conformance python_test tests/costs/blocking_budgets.py
+}
 
 # The next five stages use the adapters and replicas that the stages go and java have built.
 
@@ -86,6 +89,9 @@ stage_faults() {
   random_faults "${short[@]}" --seed=37322 --episodes=3 --connection-limit --route=balancer-only --route=relay
 }
 
+# The rest of the stage runs only when a processor would otherwise be idle.
+yield_processors() { chrt --idle --pid 0 "$BASHPID"; }
+
 # clang is a tenth faster if malloc asks for huge pages.
 with_huge_pages() { GLIBC_TUNABLES=glibc.malloc.hugetlb=1 "$@"; }
 
@@ -119,11 +125,4 @@ stage_simulation() {
   commit=$(git rev-parse HEAD)
   yield_processors
   simulate $((16#${commit:0:12} % seed_offsets)) 2
-}
-
-# Instructions and system calls for a lock, against their budgets. The tests have counted its allocations.
-stage_costs() {
-  yield_processors
-  python_test tests/costs/budgets.py Budgets
-  PYTHONPATH=$root/tests/conformance python_test tests/costs/blocking_budgets.py
 }

@@ -284,7 +284,7 @@ function(lockd_fuzzer name)
   add_dependencies(fuzzers ${name})
   add_test(NAME fuzz/${name} WORKING_DIRECTORY ${PROJECT_BINARY_DIR}
     COMMAND ${PROJECT_SOURCE_DIR}/tests/fuzz/smoke.sh $<TARGET_FILE:${name}> ${PROJECT_SOURCE_DIR}/tests/fuzz/seeds/${name} ${arg_RUNS})
-  set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT 300)
+  set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz)  # The length of a search varies, so CI passes --timeout.
 endfunction()
 
 # lockd_all_except(NAME TARGET...): adds the target NAME, which builds the programs and shared libraries of `all`, except
