@@ -2,11 +2,11 @@
 # The stages of the default job. Those after `build` use what it has built.
 source tests/conformance/adapters/lib.sh
 
-stages=(packages run test build e2e unit http fencing site costs go java languages credentials names once faults
+stages=(packages run test build costs e2e unit http fencing site go java languages credentials names once faults
   lint model simulation)
 # A stage starts after the one before it, unless this table names others. So three rows of stages that mostly wait run side
 # by side, and those that only compute use the time that they leave. Stages on the command line run one by one.
-after=([http]=build [go]=build [faults]='e2e costs once' [lint]=packages [simulation]='build model')
+after=([http]=costs [go]=costs [faults]='e2e site once' [lint]=packages [simulation]='build model')
 
 # The default job leaves these tests to the jobs `simulation`, `installs` and `measurements`.
 slow_searches='^(oracle|history|sim|long_time|programs|enumeration)_test/.*Slow|^sim_mutants/'
@@ -50,7 +50,8 @@ stage_fencing() {
 # The manual's site, with all its links.
 stage_site() { /usr/bin/python3 -B tests/docs/site_test.py; }
 
-# Instructions and system calls for a lock, against their budgets. The tests have counted its allocations.
+# Instructions and system calls for a lock, against their budgets. The tests have counted its allocations. It runs
+# before the rows start: under strace on a busy machine, replies are late, and clients add pings and dials.
 stage_costs() {
   python_test tests/costs/budgets.py Budgets
   PYTHONPATH=$root/tests/conformance python_test tests/costs/blocking_budgets.py

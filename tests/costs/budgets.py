@@ -38,7 +38,9 @@ SINGLE_NODE_EPOLL_CTL = 1.8
 # calls of clock_gettime.
 CLIENT = {(1, 1): {"instructions": 32_400, "malloc": 12.8, "clock_gettime": 14},
           (8, 1_024): {"instructions": 11_900, "malloc": 4.6, "clock_gettime": 1},
-          (64, 64): {"instructions": 26_250, "malloc": 9.7, "clock_gettime": 14}}
+          (64, 64): {"instructions": 25_700, "malloc": 9.5, "clock_gettime": 14}}
+# What a session's timers and pings cost in a second. It is subtracted, since a run takes longer on a busy machine.
+SESSION_SECOND = {"instructions": 20_000, "malloc": 5, "clock_gettime": 24}
 # For one request on each side, with 128 connections that have one request in flight each. TLS adds none. The calls
 # of epoll_ctl are for loop iterations, so their share varies with the timing.
 REQUEST_SYSTEM_CALLS = {"sendto": 1.1, "recvfrom": 1.1, "epoll_ctl": 0.8}
@@ -69,19 +71,21 @@ def longest_iterations() -> dict[str, int]:
 
 
 def client_counts(endpoint: str, sessions: int, in_flight: int) -> dict[str, float]:
-    """Returns the client's instructions for one cycle, and its calls of each function."""
+    """Returns the client's instructions for one cycle, and its calls of the functions in SESSION_SECOND."""
     each = max(10, 256 // in_flight)
     with tempfile.TemporaryDirectory() as folder:
         # --toggle-collect would also count the calls outside of the function.
-        subprocess.run(["valgrind", "--quiet", "--tool=callgrind", "--zero-before=lockd::costs::RunCounted(void*, unsigned long)",
-                        "--dump-after=lockd::costs::RunCounted(void*, unsigned long)", "--compress-strings=no",
-                        f"--callgrind-out-file={folder}/out", BIN / "client_cycles", endpoint, str(sessions), str(in_flight),
-                        str(each)], check=True, timeout=5 * TIMEOUT)
+        seconds = float(subprocess.check_output(
+            ["valgrind", "--quiet", "--tool=callgrind", "--zero-before=lockd::costs::RunCounted(void*, unsigned long)",
+             "--dump-after=lockd::costs::RunCounted(void*, unsigned long)", "--compress-strings=no",
+             f"--callgrind-out-file={folder}/out", BIN / "client_cycles", endpoint, str(sessions), str(in_flight), str(each)],
+            timeout=5 * TIMEOUT))
         profile = Path(folder, "out.1").read_text()
     counts = collections.Counter(instructions=int(profile.split("\ntotals:")[1]))
     for function, calls in re.findall(r"^cfn=(\w+)(?:@.*)?\ncalls=(\d+)", profile, re.MULTILINE):
         counts[function] += int(calls)
-    return {name: count / (each * in_flight) for name, count in counts.items()}
+    return {name: (counts[name] - sessions * seconds * cost) / (each * in_flight)
+            for name, cost in SESSION_SECOND.items() if name in counts}
 
 
 def system_calls(summary: Path) -> dict[str, int]:
@@ -123,12 +127,10 @@ class Budgets(BudgetTest):
     def test_client(self) -> None:
         cluster = Cluster(self, 1, "--segment-bytes=8MiB", "--disk-reserve=0")
         for (sessions, in_flight), budgets in CLIENT.items():
-            # A stall of the machine adds timers and pings to a run, and nothing removes work from it.
-            counts = min((client_counts(cluster.endpoints[0], sessions, in_flight) for _ in range(3)),
-                         key=lambda run: run["instructions"])
+            runs = [client_counts(cluster.endpoints[0], sessions, in_flight) for _ in range(3)]
             for name, budget in budgets.items():
-                self.assertIn(name, counts)
-                self.check(f"client, {name} a cycle, {in_flight} in flight on {sessions} sessions", counts[name], budget)
+                counted = min(run[name] for run in runs)  # A stall of the node adds pings to a run.
+                self.check(f"client, {name} a cycle, {in_flight} in flight on {sessions} sessions", counted, budget)
 
     def test_system_calls_of_many_connections(self) -> None:
         sessions, cycles = 128, 40
@@ -137,7 +139,8 @@ class Budgets(BudgetTest):
             cluster = kind(self, 1, "--segment-bytes=8MiB", "--disk-reserve=0")
             tracer = self.trace(cluster.nodes[0].pid, cluster.folder / "node")
             subprocess.run([*STRACE, cluster.folder / "client", BIN / "client_cycles", cluster.endpoints[0], str(sessions),
-                            str(sessions), str(cycles), *cluster.identity("admin").values()], check=True, timeout=5 * TIMEOUT)
+                            str(sessions), str(cycles), *cluster.identity("admin").values()], check=True, timeout=5 * TIMEOUT,
+                           stdout=subprocess.DEVNULL)
             tracer.send_signal(signal.SIGINT)
             tracer.wait(TIMEOUT)
             for side in "client", "node":
@@ -169,7 +172,7 @@ class Budgets(BudgetTest):
         self.addCleanup(setattr, tempfile, "tempdir", None)
         cluster = Cluster(self, 1, "--segment-bytes=8MiB", "--disk-reserve=0")
         tracer = self.trace(cluster.nodes[0].pid, cluster.folder / "calls")
-        subprocess.run([BIN / "client_cycles", cluster.endpoints[0], "1", "16", "500"], check=True, timeout=5 * TIMEOUT)
+        subprocess.check_output([BIN / "client_cycles", cluster.endpoints[0], "1", "16", "500"], timeout=5 * TIMEOUT)
         tracer.send_signal(signal.SIGINT)
         tracer.wait(TIMEOUT)
         calls = calls_per_commit(cluster.folder / "calls")
@@ -189,7 +192,7 @@ class Budgets(BudgetTest):
         cluster = Cluster(self, 3, "--segment-bytes=8MiB", "--disk-reserve=0", "--election-timeout-min=2s", "--election-timeout-max=3s",
                           "--snapshot-log-bytes=4MiB")
         # Until the log has reached its steady size, a node also fills new files.
-        subprocess.run([BIN / "client_cycles", cluster.endpoints[0], "1", "1", "2000"], check=True, timeout=5 * TIMEOUT)
+        subprocess.check_output([BIN / "client_cycles", cluster.endpoints[0], "1", "1", "2000"], timeout=5 * TIMEOUT)
         tracers = []
         for node, process in cluster.nodes.items():
             tracers.append(self.trace(process.pid, cluster.folder / f"calls{node}"))

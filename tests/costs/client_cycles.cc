@@ -3,7 +3,7 @@
 //   client_cycles ENDPOINT SESSIONS IN_FLIGHT CYCLES [CA CERTIFICATE KEY]
 //
 // Each of IN_FLIGHT callers makes CYCLES cycles on a lock of its own, in RunCounted. Two earlier
-// cycles let the buffers grow.
+// cycles let the buffers grow. Prints the seconds that RunCounted took.
 #include <unistd.h>
 
 #include <boost/asio/io_context.hpp>
@@ -99,5 +99,8 @@ int main(int argc, char** argv) {
   if (argc == 8) options.tls = {.authority = argv[5], .certificate = argv[6], .key = argv[7]};
   lockd::costs::Callers callers(options, std::stoul(argv[2]), std::stoul(argv[3]));
   callers.Run(2);
+  const auto start = std::chrono::steady_clock::now();
   lockd::costs::RunCounted(&callers, std::stoul(argv[4]));
+  const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - start;
+  std::printf("%f\n", elapsed.count());
 }
