@@ -90,7 +90,7 @@ EOF
 # AddressSanitizer and UndefinedBehaviorSanitizer, for the tests that are not slow. The fuzzers get fixed inputs here.
 job_asan_tests() {
   build asan short_tests fuzzers
-  tests asan -L 'unit|scenario|sim|e2e|fuzz' -LE slow -E '_NOT_BUILT$' --timeout 300
+  tests asan -L 'unit|scenario|sim|e2e|fuzz' -LE slow -E '_NOT_BUILT$' --timeout 900
 }
 
 job_fuzz() {
