@@ -122,12 +122,12 @@ job_random_faults() {
   search try_faults
 }
 
-# Workers of all languages move money in PostgreSQL, while they are paused and nodes fail.
+# Workers of all languages move money in PostgreSQL, while they are paused and nodes fail. It ignores the time limit: its
+# check for leaks needs some minutes for the runtimes to warm up.
 job_bank() {
   tools/install_packages fencing
   build_adapters
-  BANK_SECONDS=$((search_minutes < 4 ? 120 : 30 * search_minutes)) PYTHONPATH=$root/tests/conformance \
-    test_with_adapters tests/fencing/bank_test.py
+  PYTHONPATH=$root/tests/conformance test_with_adapters tests/fencing/bank_test.py
 }
 
 # 10,000 sessions with TLS and standby connections lose their leader, and none loses its lock. Prints how long it took.
