@@ -146,6 +146,9 @@ job_go() {
   tools/install_packages go
   build_programs
   LOCKD_FUZZ_SECONDS=$((3 * search_minutes)) tests/client/go/run build conformance install platforms fuzz
+  # Debian's Go does not compile the code for newer versions.
+  conda newest-go go-nocgo
+  PATH=$root/build/newest-go/bin:$PATH CGO_ENABLED=0 tests/client/go/run go test -count=1 -parallel=4 .
 }
 
 job_java() {
