@@ -23,8 +23,8 @@ constexpr int64_t kRivalWaitMs = 5'000;
 // Only its next keep-alive tells the waiter to attach again.
 constexpr int64_t kKeepAliveMsMax = kUnheardHoldMsMax / 3;
 static_assert(kKeepAliveMsMax < kRivalWaitMs);
-// After this time, the caller of a try with a secret may have been served by another node.
-constexpr int64_t kDelayedAfterMs = 1'000;
+// After this time, the caller of a try may have given up, or have been served by another node.
+constexpr int64_t kDelayedAfterMs = 250;
 // The acquire has no timeout. An early keep-alive notices a leader that does not respond.
 constexpr int64_t kFirstKeepAliveMs = 1'000;
 // Keep-alives are sent at multiples of this time, so that those of many waiters share a wake-up of
@@ -57,10 +57,10 @@ AcquireExchange::AcquireExchange(LinkState* link, LeaseRequest request, std::str
 void AcquireExchange::Begin() {
   wait_until_ = wait_ms_ < 0 ? kNeverLocal : AddMs(now(), wait_ms_);
   if (queues() && request_.poll_ms != 0) poll_until_ = AddMs(now(), request_.poll_ms);
+  const int64_t left_ms = std::max<int64_t>(kDelayedAfterMs - link().request_age_ms, 0);
+  delayed_at_ = std::min(delayed_at_, AddMs(now(), left_ms));
+  if (!may_wait()) WakeAt(delayed_at_);
   if (has_secret()) {
-    const int64_t left_ms = std::max<int64_t>(kDelayedAfterMs - link().request_age_ms, 0);
-    delayed_at_ = std::min(delayed_at_, AddMs(now(), left_ms));
-    if (!may_wait()) WakeAt(delayed_at_);
     if (link().has_credentials && !link().principal) {
       return Call(Opcode::kWhoAmI, pb::WhoAmIRequest());
     }

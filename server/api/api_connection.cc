@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "protocol/base/system.h"
 #include "protocol/base/text.h"
@@ -36,6 +37,23 @@ constexpr size_t kPipelinedBytesMax = kHeadBytesMax + kBodyBytesMax;
 LocalTime TimerNow() {
   const std::chrono::nanoseconds now = std::chrono::steady_clock::now().time_since_epoch();
   return LocalTime(now.count());
+}
+
+int64_t WallMs() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+}
+
+// A network or a proxy can deliver an acquire long after its caller has given up.
+std::optional<http::Response> CheckArrival(const http::Request& request, const RouteInfo& route) {
+  if (request.not_after.empty() || route.traffic != Traffic::kAcquire) return std::nullopt;
+  int64_t not_after_ms = 0;
+  if (!absl::SimpleAtoi(request.not_after, &not_after_ms)) {
+    return InvalidResponse("Lockd-Not-After must be a whole number of milliseconds since 1970");
+  }
+  if (WallMs() <= not_after_ms) return std::nullopt;
+  return ErrorResponse(408, "timeout",
+                       "the request arrived after its Lockd-Not-After, and had no effect; retry "
+                       "with a time after this response's Lockd-Time");
 }
 
 bool ExpectsContinue(const http::Request& request) {
@@ -137,6 +155,7 @@ asio::awaitable<bool> ApiConnection::ServeRequest() {
   if (!is_open || !channel_.IsStillTrusted()) co_return false;
   is_busy_ = true;
   if (parser.refusal()) refusal = ErrorResponse(*parser.refusal());
+  if (!refusal) refusal = CheckArrival(request, route_);
   std::optional<http::Response> response = std::move(refusal);
   if (response) {
     pass_.QueueStart(0);
@@ -220,7 +239,9 @@ asio::awaitable<bool> ApiConnection::Respond(const RequestParser* parser, http::
       is_turned_away_ || is_dropped_ || link_state_.is_over_quota || response.status == 401;
   const bool keeps_alive = request.keeps_alive && parser->is_whole() && !is_unwanted &&
                            !is_stopping_ && !has_hung_up_ && !has_responded_early_;
-  const http::Headers headers = ErrorHeaders(response.status, request, route_);
+  http::Headers headers = ErrorHeaders(response.status, request, route_);
+  if (route_.traffic == Traffic::kAcquire)
+    headers.emplace_back("Lockd-Time", absl::StrCat(WallMs()));
   std::string bytes =
       http::ResponseBytes(request, std::exchange(response, {}), headers, keeps_alive);
   const bool is_sent = co_await Write(std::move(bytes));

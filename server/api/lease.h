@@ -37,6 +37,7 @@ struct LeaseRequest {
 struct HandleRequest {
   LeaseHandle lease{};
   bool is_unused = false;  // no work was done under the lease
+  bool is_lost = false;    // the caller had counted it as lost
 };
 
 }  // namespace lockd::api

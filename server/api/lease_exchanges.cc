@@ -78,4 +78,22 @@ void ReleaseExchange::FinishClosed() {
   Finish({.content_type = http::kJsonText, .body = "{}\n"});
 }
 
+void AbandonExchange::Begin() {
+  pb::AbandonSessionRequest request;
+  request.set_session_id(handle_.session_id);
+  request.set_nonce(handle_.nonce);
+  request.set_is_lost(true);
+  Call(Opcode::kAbandonSession, request);
+}
+
+void AbandonExchange::OnReply(Opcode /*opcode*/, absl::string_view /*payload*/) {
+  Finish({.content_type = http::kJsonText, .body = "{}\n"});
+}
+
+// Only the leader's refusal shows the feature level, because this node may have just restarted.
+void AbandonExchange::OnError(Opcode opcode, const pb::Error& error) {
+  if (error.code() == pb::ERROR_CODE_INVALID_ARGUMENT) return OnReply(opcode, "");
+  Exchange::OnError(opcode, error);
+}
+
 }  // namespace lockd::api

@@ -49,6 +49,21 @@ class ReleaseExchange final : public Exchange {
   std::optional<LeaseState> state_;
 };
 
+// Releases a lease that its caller has counted as lost: the session expires now. Below feature level
+// 6, it is left to expire.
+class AbandonExchange final : public Exchange {
+ public:
+  AbandonExchange(LinkState* link, HandleRequest request)
+      : Exchange(link), handle_(std::move(request.lease)) {}
+
+ private:
+  void Begin() override;
+  void OnReply(Opcode opcode, absl::string_view payload) override;
+  void OnError(Opcode opcode, const pb::Error& error) override;
+
+  const LeaseHandle handle_;
+};
+
 [[nodiscard]] http::Response LostResponse(LeaseState state);
 
 }  // namespace lockd::api

@@ -269,16 +269,22 @@ absl::StatusOr<HandleRequest> ParseHandleRequest(absl::string_view body) {
   if (!json.ok()) return json.status();
   absl::Status status;
   // The other members of a grant are ignored, so that a caller can send it back whole.
-  FieldReader fields(*json, "", {"lease", "unused", "token", "fence_floor", "previous", "ttl_ms"},
+  FieldReader fields(*json, "",
+                     {"lease", "unused", "lost", "token", "fence_floor", "previous", "ttl_ms"},
                      &status);
-  const Json* const unused = fields.Find("unused");
-  if (unused != nullptr && !unused->is_boolean()) fields.Fail("unused", " must be true or false");
+  const auto flag = [&fields](const char* name) {
+    const Json* const value = fields.Find(name);
+    if (value != nullptr && !value->is_boolean()) fields.Fail(name, " must be true or false");
+    return value != nullptr && *value == true;
+  };
+  const bool is_unused = flag("unused");
+  const bool is_lost = flag("lost") && !is_unused;  // Without work, none is half done.
   const std::optional<std::string> text = fields.Text("lease");
   if (!status.ok()) return status;
   if (!text) return absl::InvalidArgumentError("lease is missing");
   pb::SessionTicket ticket;
   if (std::optional<LeaseHandle> lease = ParseLease(*text, &ticket)) {
-    return HandleRequest{*std::move(lease), unused != nullptr && unused->get<bool>()};
+    return HandleRequest{*std::move(lease), is_unused, is_lost};
   }
   return absl::InvalidArgumentError(
       "lease is malformed; pass it exactly as POST /v1/leases returned it, or as lockctl acquire "

@@ -39,12 +39,19 @@ ExchangeOrResponse MakeAcquire(const Request& request, const Target& /*target*/,
   return std::make_unique<AcquireExchange>(link, *std::move(parsed), std::move(nonce));
 }
 
-template <typename Kind>
-ExchangeOrResponse MakeForHandle(const Request& request, const Target& /*target*/,
-                                 LinkState* link) {
+ExchangeOrResponse MakeRenewal(const Request& request, const Target& /*target*/, LinkState* link) {
   absl::StatusOr<HandleRequest> handle = ParseHandleRequest(request.body);
   if (!handle.ok()) return InvalidResponse(handle.status().message());
-  return std::make_unique<Kind>(link, *std::move(handle));
+  if (handle->is_lost)
+    return InvalidResponse("lost belongs to a release; send it to /v1/leases/release");
+  return std::make_unique<RenewExchange>(link, *std::move(handle));
+}
+
+ExchangeOrResponse MakeRelease(const Request& request, const Target& /*target*/, LinkState* link) {
+  absl::StatusOr<HandleRequest> handle = ParseHandleRequest(request.body);
+  if (!handle.ok()) return InvalidResponse(handle.status().message());
+  if (handle->is_lost) return std::make_unique<AbandonExchange>(link, *std::move(handle));
+  return std::make_unique<ReleaseExchange>(link, *std::move(handle));
 }
 
 ExchangeOrResponse MakeExplain(const Request& /*request*/, const Target& target, LinkState* link) {
@@ -113,8 +120,8 @@ constexpr char kPost[] = "POST";
 constexpr char kGetOrHead[] = "GET, HEAD";
 constexpr ApiRoute kRoutes[] = {
     {"/v1/leases", {"acquire", kPost, Traffic::kAcquire}, MakeAcquire},
-    {"/v1/leases/renew", {"renew", kPost, Traffic::kHolder}, MakeForHandle<RenewExchange>},
-    {"/v1/leases/release", {"release", kPost, Traffic::kHolder}, MakeForHandle<ReleaseExchange>},
+    {"/v1/leases/renew", {"renew", kPost, Traffic::kHolder}, MakeRenewal},
+    {"/v1/leases/release", {"release", kPost, Traffic::kHolder}, MakeRelease},
     {kLockPath, {"get", kGetOrHead, Traffic::kRead}, MakeExplain},
     {"/v1/locks", {"list", kGetOrHead, Traffic::kList}, MakeList},
     {"/v1/watch", {"watch", kGetOrHead, Traffic::kRead}, MakeWatch},

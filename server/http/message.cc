@@ -151,7 +151,8 @@ void RequestParser::CopyHead() {
               .content_encoding = std::string(message[field::content_encoding]),
               .forwarded_prefix = std::string(message["X-Forwarded-Prefix"]),
               .expect = std::string(message[field::expect]),
-              .last_event_id = std::string(message["Last-Event-ID"])};
+              .last_event_id = std::string(message["Last-Event-ID"]),
+              .not_after = std::string(message["Lockd-Not-After"])};
   for (const auto& header : message) {
     if (header.name() == field::host) request_.hosts.emplace_back(header.value());
     if (header.name() != field::transfer_encoding) continue;

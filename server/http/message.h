@@ -31,6 +31,7 @@ struct Request {
   std::string forwarded_prefix{};
   std::string expect{};
   std::string last_event_id{};
+  std::string not_after{};
   std::string body{};
 };
 

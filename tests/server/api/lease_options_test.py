@@ -21,6 +21,37 @@ class OptionsTest(SharedClusterTest):
         self.lockctl(0, "acquire", self.name, "--ttl=2m", *words)
         return {"lease": (self.cluster.folder / self.name).read_text()}
 
+    def test_a_lost_lease_expires_with_its_delay(self):
+        grant = self.leader.hold(name=self.name, lock_delay_ms=LONG_MS)
+        self.expect(self.follower.call("POST", "/v1/leases/renew", grant | {"lost": True}), "400 invalid", "release")
+        self.expect(self.follower.call("POST", "/v1/leases/release", grant | {"lost": 1}), "400 invalid", "lost")
+        for outcome in "200", "410 lost":
+            self.expect(self.follower.call("POST", "/v1/leases/release", grant | {"lost": True}), outcome)
+        lock = self.other.explain(self.name)
+        self.assertEqual((lock["status"], lock["previous"]), ("delayed", "expired"))
+
+    def test_a_lease_that_is_not_lost_or_was_not_used_is_released(self):
+        for flags in {"lost": False}, {"lost": True, "unused": True}, {}:
+            grant = self.leader.hold(name=self.name, lock_delay_ms=LONG_MS)
+            self.assertEqual(grant["previous"], "released")
+            self.expect(self.leader.call("POST", "/v1/leases/release", grant | flags), "200")
+
+    def test_below_level_6_a_lost_lease_is_left_to_expire(self):
+        caller = self.caller(Cluster(self, 1, "--feature-level-max=5"), 0)
+        self.expect(caller.call("POST", "/v1/leases/release", caller.hold(name="a") | {"lost": True}), "200")
+        self.assertEqual(caller.explain("a")["status"], "held")
+
+    def test_only_an_acquire_is_refused_for_arriving_late(self):
+        def post(path, body, not_after):
+            return self.follower.call("POST", f"/v1/leases{path}", body, {"Lockd-Not-After": str(not_after)})
+
+        body = {"name": self.name, "ttl_ms": LONG_MS}
+        self.expect(post("", body, "soon"), "400 invalid", "Lockd-Not-After")
+        self.expect(late := post("", body, 1), "408 timeout")
+        grant = self.follower.granted(post("", body, int(late.headers["Lockd-Time"]) + LONG_MS))
+        for path in "/renew", "/release":
+            self.expect(post(path, grant, 1), "200")
+
     def test_only_a_renewal_confirms(self):
         body = {"name": self.name, "owner": self.name, "secret": new_secret(), "ttl_ms": 600_000}
         grant = self.follower.hold(**body, confirm_within_ms=60_000)

@@ -113,6 +113,19 @@ class Outages(ApiTest):
         frozen.hold(name="after")  # This takes as many commits as the try would.
         self.expect_soon(lambda: frozen.holders("a"), [])
 
+    def test_a_try_without_a_secret_is_withdrawn_if_its_caller_has_left_a_frozen_node(self) -> None:
+        cluster = Cluster(self, 1)
+        caller = self.caller(cluster, 0)
+        cluster.nodes[0].send_signal(signal.SIGSTOP)
+        patient = caller.start_wait(name="patient", wait_ms=0)
+        give_up(caller.start_wait(name="a", wait_ms=0))
+        give_up(caller.start_wait(name="b", wait_ms=0, at_least_ms=LONG_MS))
+        time.sleep(0.2)
+        cluster.nodes[0].send_signal(signal.SIGCONT)
+        self.expect(patient.response(), "201")
+        caller.hold(name="after")  # This takes as many commits as the tries would.
+        self.expect_soon(lambda: caller.holders("a") + caller.holders("b"), [])
+
 
 if __name__ == "__main__":
     unittest.main()
