@@ -134,7 +134,7 @@ PeriodResult RunIfDue(const BlockingSession& session, const AcquireResult& turn,
 
   absl::Cleanup mark_failure = [&] { MarkFailure(session, period); };  // The job may also throw.
   if (!job(turn.lock, period.key)) return {PeriodStatus::kFailed, "the job failed"};
-  std::move(mark_failure).Cancel();
+  if (turn.lock.held()) std::move(mark_failure).Cancel();
   const absl::Status marked = WriteMarker(session, turn.lock, period.marker, period.MarkOptions());
   if (marked.ok()) return {PeriodStatus::kRan, "done"};
   return {

@@ -27,20 +27,13 @@ absl::Status CloseStatus(bool acknowledged) {
       "the cluster did not confirm the close; the session expires after its TTL");
 }
 
-// Only SessionCore::ConfirmRevocation can see whether work is running under a hold.
-client::SessionConfig WithoutConfirmations(client::SessionConfig config) {
-  config.confirms_revocation_at_release = true;
-  return config;
-}
-
 }  // namespace
 
 SessionCore::SessionCore(const client::Loop& loop, client::SessionConfig config, std::string nonce,
                          uint64_t seed, std::shared_ptr<WaitMonitor> waits,
                          std::shared_ptr<SessionObserver> observer)
     : loop_(loop),
-      confirms_revocation_at_release_(config.confirms_revocation_at_release),
-      fsm_(WithoutConfirmations(std::move(config)), nonce, seed, BootClock::Read()),
+      fsm_(std::move(config), nonce, seed, BootClock::Read()),
       validity_(std::make_shared<SessionValidityState>()),
       waits_(std::move(waits)),
       observer_(std::move(observer)),
@@ -101,7 +94,7 @@ void SessionCore::Release(ReleaseCall&& call) {
 
 void SessionCore::ConfirmRevocation(OperationId hold) {
   const std::shared_ptr<HoldState> state = holds_.Find(hold);
-  if (state == nullptr || confirms_revocation_at_release_ ||
+  if (state == nullptr || fsm_.config().confirms_revocation_at_release ||
       state->asked.confirms_revocation_at_release)
     return;
   if (state->runs.fetch_add(0) != 0) return;
@@ -325,7 +318,8 @@ void SessionCore::GiveBackIfDropped() {
   LostSession lost{.id = fsm_.session_id(), .nonce = validity_->nonce, .close = {}};
   // If the session was only waiting, an expiry would apply the delays of a grant that it has missed.
   if (unreleased_grants_ == 0) hold_use_ = client::HoldUse::kUnused;
-  if (is_close_unconfirmed_ || hold_use_ == client::HoldUse::kUnused) lost.close = hold_use_;
+  const bool is_complete = is_close_unconfirmed_ || hold_use_ == client::HoldUse::kUnused;
+  if (is_complete && !fsm_.must_stay_open()) lost.close = hold_use_;
   observer_->GiveBack(std::move(lost));
 }
 

@@ -206,7 +206,6 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void ArmTimer(LocalTime at);
 
   const client::Loop loop_;
-  const bool confirms_revocation_at_release_;
   client::SessionFsm fsm_;
   const std::shared_ptr<SessionValidityState> validity_;
   const std::shared_ptr<WaitMonitor> waits_;

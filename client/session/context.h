@@ -61,6 +61,11 @@ struct SessionContext {
   [[nodiscard]] LocalTime lost_at() const {
     return AddMs(lease.deadline(), life == Life::kLive ? config.linger_ms : 0);
   }
+  // Returns true if a close might release a lost hold as complete. The session is then left to
+  // expire, or is given back as lost.
+  [[nodiscard]] bool must_stay_open() const {
+    return seen_cluster_time_ms < lost_holds_end_at.value() && close_use != HoldUse::kCutOff;
+  }
   void FailOpen(OpenStatus status, absl::string_view message);
   void Lose(absl::string_view message);
   void FinishClose(bool acknowledged);
@@ -76,6 +81,8 @@ struct SessionContext {
   const std::unique_ptr<RequestEncoder> encoder;
   Life life = Life::kOpening;
   HoldUse close_use = HoldUse::kUsed;
+  ClusterTime
+      lost_holds_end_at{};  // when the server has ended all holds that have passed `max_hold` here
   std::string end_message;  // why the session was lost or could not be opened
   // While opening: why the leader has refused the session for now, such as a quota.
   std::string open_refusal;

@@ -163,7 +163,12 @@ SessionActions SessionFsm::TakeActions(LocalTime now) {
     operations_.SendDue(now);
     if (close_waits_ && operations_.IsEmpty()) {
       close_waits_ = false;
-      link_.SendClose(now);
+      if (context_.must_stay_open()) {
+        context_.FinishClose(true);
+        ClearAway();
+      } else {
+        link_.SendClose(now);
+      }
     }
   }
   context_.actions.send_link = link_.id();

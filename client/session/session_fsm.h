@@ -95,7 +95,8 @@ class SessionFsm {
   // lost.
   bool Release(LocalTime now, OperationId hold, bool is_unused = false);
   // Ends the session and all that it holds. Everything pending completes with kSessionLost.
-  // A cluster that does not support `use` gets kUsed.
+  // A cluster that does not support `use` gets kUsed. If the server may still have a hold that has
+  // passed `max_hold`, the other holds are released one by one, and the session is left to expire.
   void Close(LocalTime now, HoldUse use = HoldUse::kUsed);
 
   // -- the link --
@@ -158,6 +159,7 @@ class SessionFsm {
   [[nodiscard]] bool is_over() const { return context_.is_over(); }
   // Returns true if the session was lost by its own deadline, and not by a ticket or a reply.
   [[nodiscard]] bool has_timed_out() const { return has_timed_out_; }
+  [[nodiscard]] bool must_stay_open() const { return context_.must_stay_open(); }
   [[nodiscard]] bool is_attached() const { return link_.is_attached(); }
   [[nodiscard]] bool IsAttachedOn(LinkId link) const { return is_attached() && link == link_.id(); }
   [[nodiscard]] Attachment attachment() const { return link_.attachment(); }

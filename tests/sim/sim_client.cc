@@ -292,6 +292,7 @@ void SimClient::CarryOut(client::SessionActions actions) {
   }
   for (const client::HoldLost& lost : actions.lost) {
     ++counts_.losses;
+    if (lost.is_revoked) ConfirmRevocation(lost.hold);
     size_t number = 0;
     Task* const task = TaskOf(lost.hold, &number);
     if (task == nullptr) continue;
@@ -309,6 +310,14 @@ void SimClient::CarryOut(client::SessionActions actions) {
   const bool open_failed = actions.opened && actions.opened->status != client::OpenStatus::kOpened;
   if (actions.opened && !open_failed) DropAwaited();
   if (actions.session_lost || actions.closed || open_failed) OnSessionEnded();
+}
+
+// As in the product, a release confirms it: at once, or when the program has left its guard.
+void SimClient::ConfirmRevocation(client::OperationId hold) {
+  const Time delay = static_cast<Time>(random_.Between(0, 1)) * 200 * kMillis;
+  InProcessAfter(delay, [this, hold] {
+    if (fsm_->Release(clock_.Now(), hold)) ScheduleTurn();
+  });
 }
 
 void SimClient::ArmTimer(LocalTime wakeup) {

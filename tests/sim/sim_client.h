@@ -130,6 +130,7 @@ class SimClient : public ClientProcess, public Host {
   void ScheduleTurn();
   void RunTurn();
   void CarryOut(client::SessionActions actions);
+  void ConfirmRevocation(client::OperationId hold);
   void ArmTimer(LocalTime wakeup);
   void Think(size_t task);
   void BeginAcquire(size_t task);

@@ -57,8 +57,8 @@ struct SessionOptions {
   std::chrono::milliseconds keep_alive_interval{0};
   // If an operator revokes a hold, the next holder waits until this one is released or destroyed,
   // for at most the TTL. Otherwise the client confirms the loss at once, while the old work may still
-  // run. A client's Acquire, elections and scheduled jobs always behave as if this were true, and
-  // RunWhileHeld delays the confirmation until it returns.
+  // run. A client's Acquire, mutexes made from a client, elections and scheduled jobs always behave
+  // as if this were true, and RunWhileHeld delays the confirmation until it returns.
   bool confirms_revocation_at_release = false;
 };
 

@@ -16,6 +16,9 @@
 namespace lockd::client {
 namespace {
 
+// If many holds are due together, the server needs several log entries to end them.
+constexpr int64_t kExpiryBacklogMs = 1'000;
+
 Holding HoldingOf(const pb::Grant& grant, Sequence acquire_id) {
   return {.grant = {.token = FencingToken(grant.token()),
                     .fence_floor = FencingToken(grant.fence_floor()),
@@ -141,14 +144,30 @@ void Holds::OnTimeout(Operation& operation) {
     return;
   }
   LOCKD_REACH(kClientMaxHoldOver);
-  // No release is sent: the server ends the hold by itself, a little later.
   context_.actions.lost.push_back({operation.id});
   conversions_.OnHoldEnded(*hold);
-  const AcquireOptions& options = operation.spec.options;
-  if (options.at_least.count() != 0 || options.lock_delay.count() != 0) {
-    reconciler_.AddEnding(operation.acquire_id);
-  }
+  const int64_t hold_ms = ServerDurationMs(operation.spec.options.max_hold.count());
+  const ClusterTime until = hold->granted_at + hold_ms + kExpiryBacklogMs;
+  LeaveToEnd(operation.acquire_id, until);
+  // A conversion in flight may have given the hold its own id.
+  if (const Operation* const conversion = table_.Find(hold->conversion))
+    LeaveToEnd(conversion->acquire_id, until);
   table_.Remove(operation);
+}
+
+void Holds::LeaveToEnd(Sequence acquire_id, ClusterTime until) {
+  reconciler_.ForgetEnded(ClusterTime(context_.seen_cluster_time_ms));
+  reconciler_.AddEnding(acquire_id, until);
+  context_.lost_holds_end_at = std::max(context_.lost_holds_end_at, until);
+}
+
+void Holds::ReleaseAtClose(Operation& operation) {
+  const auto* const hold = operation.as<Holding>();
+  if (hold == nullptr) return;
+  context_.actions.lost.push_back({operation.id});
+  table_.SetTimer(operation, kNeverLocal);
+  StartRelease(operation,
+               {.hold = *hold, .target = operation.acquire_id, .needs_id = hold->is_revoked});
 }
 
 void Holds::OnSessionEnded(Operation& operation) {
@@ -185,11 +204,6 @@ void Holds::OnRevoked(Sequence acquire_id) {
     if (std::exchange(hold->is_revoked, true)) return;
     context_.actions.lost.push_back({.hold = operation->id, .is_revoked = true});
     table_.SetTimer(*operation, kNeverLocal);
-    if (context_.config.confirms_revocation_at_release ||
-        operation->spec.confirms_revocation_at_release) {
-      return;
-    }
-    StartRelease(*operation, {.hold = *hold, .target = acquire_id, .needs_id = true});
   }
 }
 
@@ -212,7 +226,9 @@ bool Holds::WriteTo(pb::SessionTicket* ticket) const {
       ticket->add_released_acquire_ids(operation.acquire_id.value());
     }
   }
-  for (const Sequence id : reconciler_.ending()) ticket->add_ending_acquire_ids(id.value());
+  for (const auto& [until, id] : reconciler_.ending()) {
+    if (context_.seen_cluster_time_ms < until.value()) ticket->add_ending_acquire_ids(id.value());
+  }
   return true;
 }
 
@@ -225,7 +241,7 @@ void Holds::ReadFrom(const pb::SessionTicket& ticket) {
     table_.SetState(operation, HoldingOf(written.grant(), acquire_id));
   }
   for (const uint64_t id : ticket.released_acquire_ids()) ReleaseById(Sequence(id));
-  for (const uint64_t id : ticket.ending_acquire_ids()) reconciler_.AddEnding(Sequence(id));
+  for (const uint64_t id : ticket.ending_acquire_ids()) LeaveToEnd(Sequence(id), kNeverCluster);
 }
 
 void Holds::OnTakenOver() {

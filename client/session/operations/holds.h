@@ -48,12 +48,13 @@ class Holds {
   void OnTimeout(Operation& operation);
   // Reports the loss to the caller and removes the operation.
   void OnSessionEnded(Operation& operation);
+  // Takes the place of a close for this hold: reports its end to the caller, and releases it.
+  void ReleaseAtClose(Operation& operation);
   // Completes the release, or repeats it if the hold has been converted.
   void OnReleaseReply(Operation& operation, ReleaseStatus status);
 
   // -- Marks. Every keep-alive reply repeats them, so a mark may be ignored for the moment. --
-  // An operator has ended the hold. Reports the loss, and confirms it to the server by a release.
-  // With `confirms_revocation_at_release`, that is left to Release or to the close.
+  // An operator has ended the hold. Reports the loss. Release or the close confirms it to the server.
   void OnRevoked(Sequence acquire_id);
   // Another request waits for the hold. Notifies the holder, unless it has been notified before.
   void OnWanted(Sequence acquire_id);
@@ -72,6 +73,8 @@ class Holds {
   [[nodiscard]] Operation* FindMarked(Sequence acquire_id);
   void Deliver(Operation& operation, const Holding& hold);
   void StartRelease(Operation& operation, const Releasing& release);
+  // Makes sure that neither a reconcile nor a close releases a lost hold before `until`.
+  void LeaveToEnd(Sequence acquire_id, ClusterTime until);
   // Releases a hold of which only the acquire id is known.
   void ReleaseById(Sequence acquire_id);
   void ReportRelease(Operation& operation, ReleaseStatus status);

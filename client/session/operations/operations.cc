@@ -80,6 +80,7 @@ void Operations::EndAll() {
 }
 
 void Operations::EndAllButGrantsOnTheWay() {
+  const bool stays_open = context_.must_stay_open();
   for (Operation& operation : table_.slots()) {
     const bool delays_names = operation.spec.options.at_least.count() > 0;
     const auto* const release = operation.as<Releasing>();
@@ -87,7 +88,9 @@ void Operations::EndAllButGrantsOnTheWay() {
         (delays_names || release->hold.grant.previous != HoldEnd::kReleased)) {
       continue;
     }
-    if (delays_names && operation.awaits_outcome()) {
+    if (stays_open && operation.hold() != nullptr) {
+      holds_.ReleaseAtClose(operation);
+    } else if ((stays_open || delays_names) && operation.awaits_outcome()) {
       acquires_.Abandon(operation, AcquireStatus::kSessionLost, context_.end_message);
     } else {
       End(operation);

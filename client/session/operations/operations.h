@@ -88,6 +88,7 @@ class Operations {
   // tracking acquires with `at_least` that may have been granted, so that such a grant can be
   // released as unused. The close itself would release it as used, which would delay its names
   // although no work was done. Unused releases with `at_least` continue for the same reason.
+  // If the session must stay open at the server, it releases all holds and cancels all acquires.
   void EndAllButGrantsOnTheWay();
 
   // -- Sending --

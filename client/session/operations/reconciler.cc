@@ -12,7 +12,6 @@ namespace {
 
 // The size of the ids in one request, as varints. It keeps the request within one frame.
 constexpr size_t kReconcileBytesMax = 60'000;
-constexpr size_t kEndingHoldsMax = 1'024;
 
 size_t VarintBytes(uint64_t value) {
   size_t bytes = 1;
@@ -57,7 +56,9 @@ void Reconciler::Prepare(const OperationTable& table, RequestWindow& window) {
 }
 
 std::vector<Sequence> Reconciler::LiveIds(const OperationTable& table) const {
-  std::vector<Sequence> live(ending_.begin(), ending_.end());
+  std::vector<Sequence> live;
+  live.reserve(ending_.size() + table.size());
+  for (const auto& [until, id] : ending_) live.push_back(id);
   for (const Operation& operation : table.slots()) {
     if (IsLive(operation, table)) live.push_back(operation.acquire_id);
   }
@@ -75,11 +76,6 @@ const Reconciler::Batch& Reconciler::BatchOf(Sequence sequence) const {
 
 void Reconciler::OnBatchAnswered() {
   if (--unanswered_ == 0) batches_.clear();
-}
-
-void Reconciler::AddEnding(Sequence acquire_id) {
-  if (ending_.size() >= kEndingHoldsMax) ending_.pop_front();
-  ending_.push_back(acquire_id);
 }
 
 void Reconciler::Clear() {

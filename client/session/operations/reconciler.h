@@ -7,12 +7,13 @@
 #define LOCKD_CLIENT_SESSION_OPERATIONS_RECONCILER_H_
 
 #include <cstddef>
-#include <deque>
+#include <map>
 #include <vector>
 
 #include "client/session/operations/operation_table.h"
 #include "client/session/operations/request_window.h"
 #include "protocol/base/ids.h"
+#include "protocol/base/time.h"
 
 namespace lockd::client {
 
@@ -36,11 +37,11 @@ class Reconciler {
   [[nodiscard]] const Batch& BatchOf(Sequence sequence) const;
   void OnBatchAnswered();
 
-  // Keeps listing a hold that has ended on the client, and that the server is about to end by
-  // itself. An unlisted hold would be released as unused, which skips `at_least` and `lock_delay`.
-  // Listing a hold that has ended at the server is harmless. Only the newest ids are kept.
-  void AddEnding(Sequence acquire_id);
-  [[nodiscard]] const std::deque<Sequence>& ending() const { return ending_; }
+  // Keeps listing a hold that has ended on the client, and that the server will have ended at
+  // `until`. An unlisted hold would be released. Listing one that has ended is harmless.
+  void AddEnding(Sequence acquire_id, ClusterTime until) { ending_.emplace(until, acquire_id); }
+  void ForgetEnded(ClusterTime now) { ending_.erase(ending_.begin(), ending_.upper_bound(now)); }
+  [[nodiscard]] const std::multimap<ClusterTime, Sequence>& ending() const { return ending_; }
 
   void Clear();
 
@@ -50,7 +51,7 @@ class Reconciler {
 
   std::vector<Batch> batches_;  // their sequences are consecutive
   size_t unanswered_ = 0;
-  std::deque<Sequence> ending_;
+  std::multimap<ClusterTime, Sequence> ending_;
 };
 
 }  // namespace lockd::client

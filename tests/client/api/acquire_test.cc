@@ -20,7 +20,9 @@
 #include <vector>
 
 #include <lockd/async_election.h>
+#include <lockd/cached_lock.h>
 #include <lockd/lockable.h>
+#include <lockd/multi_lock.h>
 #include <lockd/state_callback.h>
 #include "tests/client/blocking_fixture.h"
 #include "tests/client/captured_stderr.h"
@@ -146,14 +148,64 @@ TEST_F(ClientAcquire, TheNextHolderWaitsForTheStepOfARevokedLeader) {
   EXPECT_EQ(next.lock.previous(), HoldEnd::kRevoked);
 }
 
-TEST_F(ClientAcquire, AMutexConfirmsAtOnceUnlessItsOptionsSayOtherwise) {
+TEST_F(ClientAcquire, AMutexOfAClientConfirmsARevocationWhenItIsUnlocked) {
+  const auto revoke = [&](auto&& mutex) {
+    {
+      const std::scoped_lock guard(mutex);
+      ASSERT_TRUE(observer_.Unlock("a").ok());
+      cluster_.Advance(5s);
+      EXPECT_FALSE(mutex.held());
+      EXPECT_TRUE(IsBusy("a"));
+    }
+    cluster_.Advance(1s);
+    EXPECT_FALSE(IsBusy("a"));
+  };
+  revoke(Lockable(*client_, "a"));
+  revoke(Lockable(*client_, "a", {.ttl = 20s}));
+  revoke(MultiLock(*client_, {"a", "b"}));
+  revoke(CachedLock(*client_, "a"));
+}
+
+TEST_F(ClientAcquire, AnIdleCachedLockConfirmsARevocationAtOnce) {
+  CachedLock mutex(*client_, "a");
+  mutex.lock();
+  mutex.unlock();
+  ASSERT_TRUE(observer_.Unlock("a").ok());
+  cluster_.Advance(1s);
+  EXPECT_FALSE(IsBusy("a"));
+}
+
+TEST_F(ClientAcquire, AMutexOfASessionConfirmsAtOnceUnlessItsOptionsSayOtherwise) {
   for (const bool waits : {false, true}) {
-    Lockable mutex(*client_, "a", {.confirms_revocation_at_release = waits});
+    Lockable mutex(*client_->OpenSession({.confirms_revocation_at_release = waits}), "a");
     const std::scoped_lock guard(mutex);
     ASSERT_TRUE(observer_.Unlock("a").ok());
     cluster_.Advance(5s);
     EXPECT_EQ(IsBusy("a"), waits);
   }
+}
+
+TEST_F(ClientAcquire, ACloseReleasesOnlyTheHoldsThatAreNotLost) {
+  const BlockingSession session = *client_->OpenSession();
+  const AcquireResult lost = session.Acquire("a", {.max_hold = 300s});
+  const AcquireResult other = session.Acquire("b");
+  cluster_.Advance(301s);
+  ASSERT_FALSE(lost.lock.held());
+  EXPECT_TRUE(session.Close().ok());
+  EXPECT_FALSE(other.lock.held());
+  const AcquireResult next = rival_.Acquire("b", kTry);
+  EXPECT_TRUE(next.granted());
+  EXPECT_EQ(next.lock.previous(), HoldEnd::kReleased);
+  EXPECT_EQ(rival_.Acquire("a").lock.previous(), HoldEnd::kMaxHold);
+}
+
+TEST_F(ClientAcquire, ASessionIsClosedAsUsualOnceTheClusterHasEndedItsLostHold) {
+  const size_t before = observer_.ListSessions()->size();
+  const BlockingSession session = *client_->OpenSession();
+  const AcquireResult lost = session.Acquire("a", {.max_hold = 1s});
+  cluster_.Advance(10s);
+  EXPECT_TRUE(session.Close().ok());
+  EXPECT_EQ(observer_.ListSessions()->size(), before);
 }
 
 TEST_F(ClientAcquire, AnotherAcquireWorksWhileAnEndedSessionWaitsForItsHolder) {

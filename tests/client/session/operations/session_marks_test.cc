@@ -24,10 +24,8 @@ TEST(SessionMarks, TheHelloSaysThatTheyAreUnderstood) {
       kClientFeatureMarks | kClientFeatureDenials | kClientFeatureRelay | kClientFeatureLeaderPoll);
 }
 
-TEST(SessionMarks, TheConfirmationCanWaitForTheRelease) {
-  SessionConfig config = SessionHarness::Config();
-  config.confirms_revocation_at_release = true;
-  SessionHarness harness(config);
+TEST(SessionMarks, TheConfirmationWaitsForTheRelease) {
+  SessionHarness harness;
   harness.Open();
   const OperationId hold = harness.AcquireAndGrant("a", 42);
   harness.Marked(SessionHarness::Revoked(1));
@@ -64,6 +62,7 @@ TEST(SessionMarks, ARevokedHoldIsLostAtOnceAndConfirmedByItsAcquire) {
     EXPECT_TRUE(harness.HoldIsLost(hold));
     EXPECT_TRUE(harness.HoldIsRevoked(hold));
     EXPECT_TRUE(harness.IsHeld(other));
+    EXPECT_TRUE(harness.Release(hold));
     const auto release = harness.TakeNext<pb::ReleaseRequest>();
     EXPECT_EQ(release.message.acquire_id(), 1u);
     EXPECT_FALSE(release.message.is_unused());
@@ -76,8 +75,9 @@ TEST(SessionMarks, ARevokedHoldIsLostAtOnceAndConfirmedByItsAcquire) {
 TEST(SessionMarks, ARepeatedMarkIsConfirmedOnce) {
   SessionHarness harness;
   harness.Open();
-  harness.AcquireAndGrant("a", 42);
+  const OperationId hold = harness.AcquireAndGrant("a", 42);
   harness.Marked(SessionHarness::Revoked(1));
+  harness.Release(hold);
   const auto release = harness.Take<pb::ReleaseRequest>();
   harness.Marked(SessionHarness::Revoked(1));
   EXPECT_TRUE(harness.NothingSent());
