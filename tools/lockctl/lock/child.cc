@@ -91,13 +91,15 @@ void SignalAndContinue(const std::set<pid_t>& recipients, int signal) {
 absl::StatusOr<Child> Child::Start(
     const std::vector<std::string>& command,
     const std::vector<std::pair<std::string, std::string>>& variables, bool has_terminal,
-    int terminal, const sigset_t& mask, DeathReport report) {
+    int terminal, const sigset_t& mask, DeathReport report, BootClock::time_point deadline) {
   // Everything that allocates comes before fork.
   const std::vector<std::string> environment = EnvironmentWith(variables);
   const std::vector<char*> argv = Pointers(command);
   const std::vector<char*> envp = Pointers(environment);
   Child child;
   child.report_ = std::move(report);
+  child.deadline_ = ShareDeadline(deadline);
+  if (child.deadline_ == nullptr) return absl::ErrnoToStatus(errno, "cannot map shared memory");
   if (HasChildren()) child.unrelated_ = Descendants(getpid());
   int pipe_ends[2];
   if (!sys::OpenNonBlockingPipe(pipe_ends)) {
@@ -108,7 +110,8 @@ absl::StatusOr<Child> Child::Start(
   const pid_t pid = fork();
   const int fork_error = errno;
   if (pid == 0) {
-    BecomeGuard(parent, pipe_ends[1], {argv.data(), envp.data(), terminal, mask}, child.report_);
+    BecomeGuard(parent, pipe_ends[1],
+                {argv.data(), envp.data(), terminal, mask, child.deadline_.get()}, child.report_);
   }
   close(pipe_ends[1]);
   child.reports_ = pipe_ends[0];
@@ -145,6 +148,8 @@ Child::Child(Child&& other) noexcept
       job_signals_(std::move(other.job_signals_)),
       terminated_(std::move(other.terminated_)),
       report_(std::move(other.report_)),
+      deadline_(std::move(other.deadline_)),
+      is_overdue_(other.is_overdue_),
       stopped_by_(other.stopped_by_),
       exec_error_(other.exec_error_),
       end_(other.end_) {}
@@ -303,6 +308,7 @@ void Child::ReadReports() {
   while (read(reports_, &report, sizeof(report)) == sizeof(report)) {
     if (report.kind == GuardReport::Kind::kExecFailed) exec_error_ = report.value;
     if (report.kind == GuardReport::Kind::kStopped) stopped_by_ = report.value;
+    if (report.kind == GuardReport::Kind::kOverdue) is_overdue_ = true;
     if (report.kind == GuardReport::Kind::kEnded) OnEnded(report.value);
   }
   if (end_.has_value() && SignalGroup(0) == ESRCH) group_ = 0;

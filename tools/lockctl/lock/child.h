@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include <csignal>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -35,7 +36,7 @@ class Child {
   static absl::StatusOr<Child> Start(
       const std::vector<std::string>& command,
       const std::vector<std::pair<std::string, std::string>>& variables, bool has_terminal,
-      int terminal, const sigset_t& mask, DeathReport report);
+      int terminal, const sigset_t& mask, DeathReport report, BootClock::time_point deadline);
 
   Child(Child&& other) noexcept;
   Child& operator=(Child&&) = delete;
@@ -53,6 +54,11 @@ class Child {
   [[nodiscard]] absl::StatusOr<Freezer> Freeze(BootClock::time_point until) const {
     return Freezer::Freeze(guard_, group_, until);
   }
+
+  // Replaces the time at which the guard kills the job.
+  void SetDeadline(BootClock::time_point deadline) { *deadline_ = deadline; }
+  // Call after ReapAll. Returns true if the guard has done that.
+  [[nodiscard]] bool is_overdue() const { return is_overdue_; }
 
   // Returns 0 once the group is empty, because the kernel may then reuse its id.
   [[nodiscard]] pid_t group() const { return group_; }
@@ -109,6 +115,8 @@ class Child {
   std::set<int> job_signals_;
   std::set<pid_t> terminated_;  // by TerminateRest
   DeathReport report_;
+  std::shared_ptr<GuardDeadline> deadline_;
+  bool is_overdue_ = false;
   int stopped_by_ = 0;
   int exec_error_ = 0;
   std::optional<End> end_;

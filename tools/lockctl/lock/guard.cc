@@ -1,13 +1,18 @@
 #include "tools/lockctl/lock/guard.h"
 
 #include <poll.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
+#include <new>
 
+#include "absl/time/time.h"
 #include "protocol/base/exit_status.h"
+#include "protocol/base/local_clock.h"
 #include "protocol/base/system.h"
 #include "tools/lockctl/lock/descendants.h"
 
@@ -35,22 +40,35 @@ bool SendReport(int pipe, GuardReport::Kind kind, int value) {
   _exit(error == ENOENT ? kExitNotFound : kExitNotRunnable);
 }
 
+// Returns how long the guard may sleep. Nothing wakes it when a deadline is set after a freeze, and
+// its timeout does not count the time for which the machine sleeps.
+timespec TimeoutFor(BootClock::time_point deadline) {
+  const std::chrono::milliseconds longest(deadline == BootClock::time_point::max() ? 100 : 1'000);
+  const auto left = std::min<BootClock::duration>(deadline - BootClock::now(), longest);
+  return absl::ToTimespec(absl::Nanoseconds(TimerNs(left.count())));
+}
+
 class Guard {
  public:
   Guard(pid_t lockctl, int pipe, pid_t command)
       : lockctl_(lockctl), pipe_(pipe), command_(command) {}
 
   // Returns false if lockctl has died. In either case, the job has ended.
-  bool Run(const sigset_t& signals) {
+  bool Run(const sigset_t& signals, const GuardDeadline& deadline) {
     for (;;) {
       siginfo_t info{};
-      const int signal = sigwaitinfo(&signals, &info);
+      const timespec timeout = TimeoutFor(deadline);
+      const int signal = sigtimedwait(&signals, &info, &timeout);
       if (getppid() != lockctl_) break;
       if (signal > 0 && signal != SIGCHLD) sigqueue(lockctl_, signal, {.sival_int = info.si_pid});
       if (signal == SIGCHLD && !Reap()) return getppid() == lockctl_;
+      if (const BootClock::time_point now = BootClock::now(); now >= deadline.load()) {
+        if (Reap()) Notify(GuardReport::Kind::kOverdue, 0);
+        break;
+      }
     }
     KillJob();
-    return false;
+    return getppid() == lockctl_;
   }
 
  private:
@@ -96,6 +114,14 @@ class Guard {
 
 }  // namespace
 
+std::shared_ptr<GuardDeadline> ShareDeadline(BootClock::time_point time) {
+  void* const memory = mmap(nullptr, sizeof(GuardDeadline), PROT_READ | PROT_WRITE,
+                            MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  if (memory == MAP_FAILED) return nullptr;
+  return {new (memory) GuardDeadline(time),
+          [](void* shared) { munmap(shared, sizeof(GuardDeadline)); }};
+}
+
 void BecomeGuard(pid_t lockctl, int pipe, const GuardedCommand& command,
                  const DeathReport& report) {
   sigset_t all;
@@ -119,7 +145,7 @@ void BecomeGuard(pid_t lockctl, int pipe, const GuardedCommand& command,
   // the end of the command's output.
   dup2(pipe, STDIN_FILENO);
   sys::CloseDescriptorsFrom(STDIN_FILENO + 1);
-  if (Guard(lockctl, STDIN_FILENO, pid).Run(all)) _exit(0);
+  if (Guard(lockctl, STDIN_FILENO, pid).Run(all, *command.deadline)) _exit(0);
   ReportDeathAndExit(report);
 }
 

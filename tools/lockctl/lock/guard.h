@@ -7,6 +7,8 @@
 // when the last of them has ended. If lockctl dies (`kill -9`, the OOM killer), it kills them all,
 // except those of other users. Once all are dead, it reports that to the cluster.
 //
+// It also kills them at a time that lockctl keeps postponing, because a suspended lockctl cannot.
+//
 // Scripts use $PPID to signal lockctl, so the guard forwards all signals to it, with the sender's id
 // as their value. Child handles the two that cannot be forwarded, KILL and STOP.
 //
@@ -19,8 +21,12 @@
 
 #include <sys/types.h>
 
+#include <atomic>
 #include <csignal>
 #include <functional>
+#include <memory>
+
+#include <lockd/boot_clock.h>
 
 namespace lockd::lockctl {
 
@@ -28,6 +34,13 @@ inline constexpr char kGuardName[] = "lock-guard";
 
 // Tells the cluster that lockctl and its job are dead. May be empty.
 using DeathReport = std::function<void()>;
+
+// When the guard kills the job. The maximum means never.
+using GuardDeadline = std::atomic<BootClock::time_point>;
+static_assert(GuardDeadline::is_always_lock_free);
+
+// Returns a deadline that forked children share. On failure, returns null and sets errno.
+[[nodiscard]] std::shared_ptr<GuardDeadline> ShareDeadline(BootClock::time_point time);
 
 // A message to lockctl. The first is kStarted or kForkFailed. SIGCHLD follows kStopped and kEnded.
 struct GuardReport {
@@ -37,6 +50,7 @@ struct GuardReport {
     kExecFailed,  // errno
     kStopped,     // the signal that stopped the command or, after its end, a member of its group
     kEnded,       // the command's wait status
+    kOverdue,     // The deadline has passed, and the guard is about to kill the job.
   };
   Kind kind;
   int value;
@@ -47,6 +61,7 @@ struct GuardedCommand {
   char* const* environment;
   int terminal;   // The command starts in its foreground. -1 if there is none.
   sigset_t mask;  // the command's blocked signals
+  const GuardDeadline* deadline;
 };
 
 // Turns a forked child of `lockctl` into the guard, which starts the command and reports to `pipe`.

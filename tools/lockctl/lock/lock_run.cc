@@ -296,8 +296,8 @@ void LockRun::OnCommandEnded(const Supervisor::Outcome& outcome) {
   // group, that status may instead come from a handler.
   const bool is_killed_in_shell = lock_.has_own_shell && !end.was_interrupted &&
                                   end.exit_status > 128 && end.exit_status < 128 + NSIG;
-  const bool is_cut_off =
-      end.killed_by != 0 || is_killed_in_shell || outcome.loss != Supervisor::Loss::kNone;
+  const bool is_cut_off = end.killed_by != 0 || is_killed_in_shell || outcome.has_killed_rest ||
+                          outcome.loss != Supervisor::Loss::kNone;
   const Releaser::Mode mode = end.exec_error != 0 ? Releaser::Mode::kUnused
                               : is_cut_off        ? Releaser::Mode::kCutOff
                                                   : Releaser::Mode::kRelease;

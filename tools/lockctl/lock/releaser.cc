@@ -21,7 +21,7 @@ constexpr std::chrono::milliseconds kExpiryNoticeMin{5'000};
 client::HoldUse HoldUseOf(Releaser::Mode mode) {
   using enum Releaser::Mode;
   if (mode == kUnused) return client::HoldUse::kUnused;
-  return mode == kCutOff || mode == kExpire ? client::HoldUse::kCutOff : client::HoldUse::kUsed;
+  return mode == kCutOff ? client::HoldUse::kCutOff : client::HoldUse::kUsed;
 }
 
 }  // namespace
@@ -147,7 +147,7 @@ void Releaser::CheckExpiryIn(BootClock::duration delay) {
 
 // The cluster's clock stands still during an election, so the hold may end later than AwaitExpiry
 // has calculated. The session therefore stays open while the lock still lists the hold. If the lock
-// cannot be read, the hold is assumed to have ended.
+// cannot be read, the session itself decides whether a close is safe.
 void Releaser::OnLockRead(const absl::StatusOr<LockRecord>& lock) {
   const auto is_ours = [this](const HoldRecord& hold) {
     return hold.token == hold_.lock.token() && !hold.is_closed;
@@ -155,6 +155,7 @@ void Releaser::OnLockRead(const absl::StatusOr<LockRecord>& lock) {
   if (lock.ok() && std::any_of(lock->holders.begin(), lock->holders.end(), is_ours)) {
     CheckExpiryIn(kExpiryPollInterval);
   } else {
+    if (lock.ok()) internal::SetHoldUse(hold_.lock, client::HoldUse::kCutOff);
     CloseSession();
   }
 }

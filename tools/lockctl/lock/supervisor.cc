@@ -62,17 +62,18 @@ Supervisor::Supervisor(boost::asio::io_context& context, const LockArguments& lo
 
 absl::Status Supervisor::Start(const Hold& hold, DeathReport report) {
   last_check_ = BootClock::now();  // A pause can begin before Child::Start returns.
+  hold_ = &hold;
+  max_hold_end_ = hold.granted_at + lock_.acquire.max_hold;
+  pause_.reset();
   absl::StatusOr<Child> child =
       Child::Start(lock_.command, CommandEnvironment(lock_, hold), job_.has_terminal(),
-                   job_.TerminalForCommand(), command_mask_, std::move(report));
+                   job_.TerminalForCommand(), command_mask_, std::move(report),
+                   GuardTime(CurrentStopTimes().kill));
   if (!child.ok()) return child.status();
-  hold_ = &hold;
   child_.emplace(*std::move(child));
-  max_hold_end_ = hold.granted_at + lock_.acquire.max_hold;
   loss_ = Loss::kNone;
   was_told_to_end_ = false;
   had_terminal_ = false;
-  pause_.reset();
   first_term_.reset();
   why_killed_frozen_.clear();
   job_.OnCommandStarted(child_->group());
@@ -103,6 +104,7 @@ void Supervisor::EnforceDeadlines() {
     return;
   }
   StopTimes times = CurrentStopTimes();
+  if (now < times.kill) child_->SetDeadline(GuardTime(times.kill));
   if (now >= times.term && loss_ == Loss::kNone) {
     const Loss cause = CauseOfLoss(now);
     if (Freeze(now, cause)) return;
@@ -125,6 +127,7 @@ void Supervisor::EnforceDeadlines() {
                              !child_->has_job_ended();
     SignalCommand(SIGKILL);
     if (must_report) {
+      draining_->has_killed_rest = true;
       PrintWithoutWaiting(absl::StrCat("sent KILL to the processes that ", lock_.command.front(),
                                        " has left behind, because --kill-after has passed"));
     }
@@ -156,6 +159,7 @@ bool Supervisor::Freeze(BootClock::time_point now, Loss cause) {
         absl::StrCat("cannot freeze the command, because ", freezer.status().message()));
     return false;
   }
+  child_->SetDeadline(BootClock::time_point::max());
   job_.BeforeFreeze();
   freeze_ = Frozen{*std::move(freezer), now, kill_at, hold_->validity().safe_until};
   alarm_.Set(now);
@@ -182,6 +186,7 @@ void Supervisor::CheckFreeze(BootClock::time_point now) {
     const bool is_gone = loss_ == Loss::kOutage || loss_ == Loss::kPause;
     KillFrozen(loss_, is_gone ? "the session has ended" : DescribeLoss());
   } else if (is_renewed) {
+    child_->SetDeadline(GuardTime(CurrentStopTimes().kill));
     job_.BeforeThaw();
     std::exchange(freeze_, std::nullopt)->freezer.Thaw();
     if (!lock_.quiet) {
@@ -224,6 +229,12 @@ StopTimes Supervisor::MaxHoldTimes() const {
   return MaxHoldStopTimes(last_answer, max_hold_end_, lock_.acquire.max_hold, lock_.kill_after);
 }
 
+BootClock::time_point Supervisor::GuardTime(BootClock::time_point kill) const {
+  const BootClock::time_point end =
+      std::min(hold_->validity().safe_until, hold_->lock.safe_until());
+  return std::min(kill + (end - kill) / 2, end);
+}
+
 Supervisor::Loss Supervisor::CauseOfLoss(BootClock::time_point now) const {
   if (lock_.acquire.max_hold.count() > 0 && now >= MaxHoldTimes().term) return Loss::kMaxHold;
   const SessionValidity session = hold_->validity();
@@ -253,7 +264,13 @@ void Supervisor::OnChildChanged() {
   Child::ReapAll(child_);
   if (!child_.has_value()) return;
   const std::optional<Child::End> end = child_->end();
-  if (child_->has_job_ended()) freeze_.reset();
+  if (child_->has_job_ended() || child_->is_overdue()) freeze_.reset();
+  if (child_->is_overdue() && loss_ == Loss::kNone) {
+    const BootClock::time_point now = BootClock::now();
+    TrackPauses(now);
+    loss_ = CauseOfLoss(now);
+    if (loss_ == Loss::kOutage && pause_.has_value()) loss_ = Loss::kPause;
+  }
   if (is_frozen()) {
     // The rest of an interrupted job cannot clean up. A regular end waits for the thaw.
     if (!end.has_value() || end->killed_by == 0) return;
@@ -331,6 +348,7 @@ bool Supervisor::MustWaitForJob() {
 
 void Supervisor::Finish(const Child::End& end) {
   const bool has_survivors = draining_.has_value() && !child_->has_job_ended();
+  const bool has_killed_rest = draining_.has_value() && draining_->has_killed_rest;
   child_.reset();
   draining_.reset();
   alarm_.Stop();
@@ -340,7 +358,8 @@ void Supervisor::Finish(const Child::End& end) {
                         .loss = loss_,
                         .was_told_to_end = was_told_to_end_,
                         .had_terminal = job_.OnCommandEnded() || had_terminal_,
-                        .has_survivors = has_survivors};
+                        .has_survivors = has_survivors,
+                        .has_killed_rest = has_killed_rest};
   ReportEnd(end);
   done_(outcome);
 }

@@ -49,7 +49,8 @@ class Supervisor {
     Loss loss = Loss::kNone;
     bool was_told_to_end = false;  // lockctl has forwarded TERM, INT or QUIT.
     bool had_terminal = false;
-    bool has_survivors = false;  // lockctl could not kill all processes of the job.
+    bool has_survivors = false;    // lockctl could not kill all processes of the job.
+    bool has_killed_rest = false;  // --kill-after has killed processes that outlived the command.
   };
   using Done = std::function<void(const Outcome& outcome)>;
 
@@ -81,6 +82,8 @@ class Supervisor {
   // Returns the earlier of the stop times for an outage and for --max-hold.
   [[nodiscard]] StopTimes CurrentStopTimes();
   [[nodiscard]] StopTimes MaxHoldTimes() const;
+  // Returns when the guard must kill the job: halfway between `kill` and the end of the hold.
+  [[nodiscard]] BootClock::time_point GuardTime(BootClock::time_point kill) const;
   // Requires that the lock is lost or that TERM is due.
   [[nodiscard]] Loss CauseOfLoss(BootClock::time_point now) const;
   void SignalCommand(int signal);
@@ -132,6 +135,7 @@ class Supervisor {
     BootClock::time_point term_at;  // when the processes that were cleaning up get TERM
     BootClock::time_point kill_at = BootClock::time_point::max();
     bool was_killed = false;
+    bool has_killed_rest = false;
   };
   std::optional<Draining> draining_;
 };

@@ -42,6 +42,7 @@ class CutOffTest(LockctlTest):
         job = self.start("lock", "a", *STEADY, "--kill-after=3s", "-c", line).expect("ready")
         job.process.terminate()
         self.assertIn("sent KILL to the processes", job.exits(0).err)
+        self.assertEqual(self.previous(), "unknown")
 
     def test_a_killed_clean_up_leaves_a_record(self) -> None:
         holder = self.hold("a")

@@ -82,6 +82,35 @@ class PauseTest(LockctlTest):
         waiter.exits(0)
         self.assertNotIn("signal", self.log())
 
+    def suspend_until_the_next_holder(self, job, why):
+        os.killpg(job.process.pid, signal.SIGSTOP)
+        self.start("lock", "a", "-c", "echo next=$LOCKD_PREVIOUS >>log").exits(0)
+        self.assertEqual({state_of(pid) for pid in self.writers()}, {"Z"})
+        self.assertRegex(self.log(), r"next=(expired|max_hold)\n$")
+        os.killpg(job.process.pid, signal.SIGCONT)
+        job.exits(122).expect(why)
+
+    def test_the_guard_kills_the_job_of_a_suspended_lockctl(self):
+        self.suspend_until_the_next_holder(self.start_job("lock", "a"), "lockctl itself was paused")
+
+    def test_the_guard_keeps_the_maximum_hold(self):
+        job = self.start_job("lock", "a", "--ttl=2m", "--grace=2m", "--max-hold=20s")
+        self.suspend_until_the_next_holder(job, "--max-hold")
+
+    def test_the_guard_has_a_deadline_again_after_a_thaw(self):
+        job = self.start_job()
+        self.cluster.kill(0)
+        self.await_freeze(job)
+        self.cluster.start(0)
+        self.suspend_until_the_next_holder(job.expect("continues"), "lockctl itself was paused")
+
+    def test_the_guards_kill_is_a_loss_even_if_the_session_survives(self):
+        job = self.start_job("lock", "a", "--ttl=20s", "--grace=20s", "--pause=10m")
+        os.killpg(job.process.pid, signal.SIGSTOP)
+        self.assertTrue(eventually(lambda: {state_of(pid) for pid in self.writers()} == {"Z"}))
+        os.killpg(job.process.pid, signal.SIGCONT)
+        job.exits(122).expect("lockctl itself was paused")
+
     def test_a_forking_job_completes_after_all_nodes_were_down_for_a_minute(self):
         self.ride_through(lambda node: self.cluster.nodes[node].kill(), lambda node: self.cluster.start(node))
 
