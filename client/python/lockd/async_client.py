@@ -55,6 +55,7 @@ class AsyncClient(BaseClient):
                         before = CURRENT_LOCK.set(lock)
                         try:
                             result = await function(*args, **kwargs)
+                            lazy.warn_of_futures(function, result, lock.name)
                         finally:
                             CURRENT_LOCK.reset(before)
                 except BaseException:
@@ -98,7 +99,10 @@ class AsyncClient(BaseClient):
         due.check_start(lock)
         try:
             lazy.check_job(job, await job(lock, due.key), is_blocking=False)
-        except (Exception, SystemExit) as error:
+            due.check_end(lock)
+        except GeneratorExit:  # A coroutine that is being closed must not await.
+            raise
+        except BaseException as error:
             due.log_exit(lock, error)
             with contextlib.suppress(LockdError, ValueError):  # Only operators read this marker. Its name can be too long.
                 async with self.lock(due.failure_reserve, wait=0, shared=True):
@@ -132,8 +136,8 @@ class AsyncClient(BaseClient):
     async def close(self) -> None:
         """Releases all locks and cancels all requests.
 
-        If another task is inside an `async with` block, its lock counts as lost at once, but is released only when that
-        block ends.
+        If another task is inside an `async with` block, its lock counts as lost at once, and expires when all such blocks
+        have ended.
         """
         self._is_closed = True
         if not self._driver.is_inherited():
@@ -218,6 +222,7 @@ class AsyncElection:
                     try:
                         result = await lead(lock)
                         lazy.check_coroutine(lead, result, is_blocking=False)
+                        lazy.warn_of_futures(lead, result, lock.name)
                     except LockLost:
                         is_lost = not lock.held  # Otherwise the exception is about another lock.
                         raise

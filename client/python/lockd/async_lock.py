@@ -190,6 +190,8 @@ class AsyncLock(BaseLock):
         If another task is inside a block, `held` turns false at once, but the lock is released only when that block
         ends. A task that has failed to acquire the lock cannot release another task's hold, unless it was handed on.
         """
+        if self._client._is_finalizing():  # The exit has released the lock, or has left it to expire.
+            return
         hold = self._acquired_hold()
         if not self._ignores_release(hold) and self._give_up(hold):
             await self._release(hold)
@@ -212,6 +214,8 @@ class AsyncLock(BaseLock):
 
     async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None,
                         trace: TracebackType | None) -> None:
+        if self._client._is_finalizing():
+            return
         hold = self._hold_of_ending_block()
         self._end_block(hold)
         if kind is GeneratorExit:  # A coroutine that is being closed must not await.

@@ -218,7 +218,9 @@ class BaseLock:
             self._driver = self._client._driver  # The object was created before the fork, but never acquired.
 
     def _loss(self, hold: Hold) -> LockLost:
-        return LockLost(f"lock '{self.name}' is lost: {hold.loss or 'the session was not renewed in time'}")
+        cause = hold.loss or ("it was released" if hold.is_given_up else "its maximum hold time is over"
+                              if clock.now() >= hold.ends_at else "the session was not renewed in time")
+        return LockLost(f"lock '{self.name}' is lost: {cause}")
 
     def _excuse_lost_term(self) -> bool:
         """If this lock of an election was lost, logs the exception that is being handled, and returns True."""

@@ -79,6 +79,10 @@ def report_losses(holds: list[Hold], driver: object) -> None:
     for hold in holds:
         hold.is_loss_reported = True
     _start([functools.partial(_call_all, "on_lost", hold, hold.on_lost) for hold in holds if hold.on_lost], driver)
+    log_losses(holds, driver)
+
+
+def log_losses(holds: list[Hold], driver: object) -> None:
     messages = [f"lost the lock '{hold.spec.name}': {hold.loss}" for hold in holds[:_NAMES_LOGGED_MAX]]
     if len(holds) > len(messages):
         messages.append(f"lost {len(holds) - len(messages)} more locks")

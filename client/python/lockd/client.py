@@ -77,6 +77,7 @@ class Client(BaseClient):
                         before = CURRENT_LOCK.set(lock)
                         try:
                             result = function(*args, **kwargs)
+                            lazy.warn_of_futures(function, result, lock.name)
                         finally:
                             CURRENT_LOCK.reset(before)
                 except BaseException:
@@ -129,7 +130,8 @@ class Client(BaseClient):
         due.check_start(lock)
         try:
             lazy.check_job(job, job(lock, due.key), is_blocking=True)
-        except (Exception, SystemExit) as error:
+            due.check_end(lock)
+        except BaseException as error:
             due.log_exit(lock, error)
             with contextlib.suppress(LockdError, ValueError):  # Only operators read this marker. Its name can be too long.
                 mark = self.locked(due.failure_reserve, wait=0, shared=True)(self._touch)
@@ -173,8 +175,8 @@ class Client(BaseClient):
         """Releases all locks and cancels all requests.
 
         It first waits up to 10 seconds for running `on_lost` callbacks, and then up to 5 seconds for the cluster to
-        confirm the releases. If another thread is inside a `with` block, its lock counts as lost at once, but is
-        released only when that block ends. For a daemon thread, `close` waits up to 10 seconds for that.
+        confirm the releases. If another thread is inside a `with` block, its lock counts as lost at once, and expires
+        when all such blocks have ended. For a daemon thread, `close` waits up to 10 seconds for that.
         """
         self._is_closed = True
         if not self._is_finalizing() and not self._driver.is_inherited():
@@ -254,6 +256,7 @@ class Election:
                     try:
                         result = lead(lock)
                         lazy.check_coroutine(lead, result, is_blocking=True)
+                        lazy.warn_of_futures(lead, result, lock.name)
                     except LockLost:
                         is_lost = not lock.held  # Otherwise the exception is about another lock.
                         raise

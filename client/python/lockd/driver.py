@@ -31,8 +31,8 @@ _EXITING = Failure(SystemExit, "the interpreter is exiting")  # ends a daemon th
 class Close(Drain):
     """Releases all locks and ends the driver.
 
-    If a thread or task other than `caller` is running a block, that block's lock is only marked as lost. The driver
-    then ends after the last such block has released its lock.
+    If a thread or task other than `caller` is running a block, that block's lock is only marked as lost. After the
+    last such block, the driver gives the session back as lost, and ends.
     """
 
     def __init__(self, caller: Owner) -> None:
@@ -260,19 +260,22 @@ class Driver:
     def _close(self, close: Close, now: float) -> None:
         self._is_closed = True
         self._fail_waiters(_CLOSED, now)
-        in_use = []
+        closed, in_use = [], set()
         for hold in list(self._holds):
-            # The loss is set before `hold.block` is read. So a block that starts now either sees the loss, or is seen
-            # below.
-            if not hold.loss and not hold.is_release_started:
+            # A block that starts now either sees the loss, or is seen by the second read of `hold.block`. One that ends
+            # because of the loss is seen by the first.
+            block, is_open = hold.block, not hold.is_release_started
+            if is_open and not hold.loss:
                 hold.loss = "its client was closed"
-            block = hold.block
-            if block is None or block.owner == close.caller or hold.is_release_started:
-                self._machine.submit(Release(hold), now)
+                closed.append(hold)
+            block = block or hold.block
+            if is_open and block and block.owner != close.caller:
+                hold.lost_until_ms = hold.lost_until_ms or NEVER
+                in_use.add(hold)
+                self._wake_observers(hold)
             else:
-                in_use.append(hold)
-        for hold in in_use:
-            self._wake_observers(hold)
+                self._machine.submit(Release(hold), now)
+        callbacks.log_losses([hold for hold in closed if hold in in_use], self)
         if not in_use and not self._last_drain:
             self._last_drain = close
 

@@ -94,6 +94,11 @@ class Period:
         if lock._is_unused:
             raise Unavailable(f"the job did not run: {loss}") from loss
 
+    def check_end(self, lock: BaseLock) -> None:
+        """Raises LockLost if the lock has ended before the job."""
+        with self.marking(lock):
+            pass
+
     def log_exit(self, lock: BaseLock, error: BaseException) -> None:
         """Logs a SystemExit of the job, which has no traceback, and can end the process with status 0."""
         if isinstance(error, SystemExit):

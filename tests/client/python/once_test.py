@@ -38,6 +38,10 @@ class BlockingTest(unittest.TestCase):
         self.assertTrue(eventually(lambda: self.rival.get(self.name).waiters))
         return waiter
 
+    def test_a_job_that_releases_its_own_lock_is_told_so(self):
+        with self.assertRaisesRegex(lockd.LockLost, "is lost: it was released"):
+            self.rival.once(self.name, lambda lock, period: lock.release(), period="p", keep=HOUR)
+
     def test_each_period_runs_once_until_an_operator_removes_its_marker(self):
         self.assertEqual([self.once(), self.once()], [True, False])
         self.assertEqual([(each.name, each.status) for each in self.rival.list(self.name)], [(self.marker, "delayed")])

@@ -41,6 +41,15 @@ class ProcessTest(unittest.TestCase):
         self.assertEqual((done.returncode, errors), (0, []))
         return done.stdout
 
+    def test_a_release_in_a_finalizer_at_the_exit_is_silent(self) -> None:
+        for place in "worker", "threading.worker", "lockd.base.worker":
+            self.run_script(f"""
+                class Worker:
+                    def __del__(self):
+                        self.lock.release()
+                {place} = Worker()
+                {place}.lock = client.lock("finalized", wait=0)""")
+
     def test_without_a_terminal_a_passphrase_comes_from_the_input_if_ssl_asks_for_it(self) -> None:
         folder = self.cluster.folder / "tls"
         subprocess.run([BIN / "lockd", "certificates", folder], check=True, capture_output=True)

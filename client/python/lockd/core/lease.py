@@ -67,6 +67,9 @@ class HoldClock:
     def on_renewal(self, sent: float, cluster_time_ms: int) -> None:
         self._renewals.append((sent, cluster_time_ms))
 
+    def has_passed(self, cluster_time_ms: float) -> bool:
+        return cluster_time_ms <= max((stamp_ms for _, stamp_ms in self._renewals), default=0)
+
     def end_of(self, requested_at: float, granted_ms: int, max_hold_ms: int) -> float:
         """Returns a time before which the cluster does not end the hold.
 

@@ -33,6 +33,7 @@ class _Attempt:
     """An acquire that was sent in this session. It exists until the cluster has confirmed its end."""
     id = 0
     token = 0
+    granted_ms = 0  # in cluster time; only with a maximum hold time
     is_revoked = False
     is_probe = False  # sent to a simple relay without a wait, to learn whether the real request will be queued
     releases: list[Release] | None = None  # not None once the release has started
@@ -45,8 +46,8 @@ class _Attempt:
 class Locks:
     """Turns operations into mutations, and replies into results.
 
-    While the session lives, an attempt is kept until the cluster has confirmed its end. So the cluster cannot have a
-    hold that is unknown here, and the client needs no Reconcile request.
+    While the session lives, an attempt is kept until the cluster has confirmed its end, or until it is left to end as
+    lost. So the client needs no Reconcile request.
     """
 
     def __init__(self, outputs: Outputs, hold_clock: HoldClock) -> None:
@@ -56,6 +57,8 @@ class Locks:
         self.overload = ""  # the last RESOURCE_EXHAUSTED message
         self.fatal_error = ""  # set if a reply shows that the session is over
         self.next_hold_end = NEVER  # when `end_overdue_holds` must be called
+        self.lost_until_ms = 0.0  # Until this cluster time, a close would release a lost hold as complete.
+        self.last_releases: list[Release] = []  # These complete when the session has ended.
         self._outputs, self._hold_clock = outputs, hold_clock
         self._hold_ends: dict[_Attempt, float] = {}  # of the holds with a maximum hold time
         self._unsent: OrderedDict[Acquire, None] = OrderedDict()
@@ -104,11 +107,20 @@ class Locks:
             self._urgent.append((wire.CANCEL, pb.CancelRequest(acquire_id=attempt.id), attempt))
 
     def release(self, release: Release) -> None:
-        attempt = self._attempt_of[release.acquire]
-        if attempt.releases is None:
-            self._start_release(attempt, release.is_unused, release.acquire.previous).append(release)
-        else:
+        acquire = release.acquire
+        attempt = self._attempt_of[acquire]
+        if attempt.releases is not None:
             attempt.releases.append(release)
+        elif not acquire.lost_until_ms or attempt.is_revoked or release.is_unused:
+            self._start_release(attempt, release.is_unused, acquire.previous).append(release)
+        else:  # A release would waive the lock-delay, and tell the next holder that the work is complete.
+            self.lost_until_ms = max(self.lost_until_ms, acquire.lost_until_ms)
+            self._forget(attempt)
+            self._report_end(acquire, attempt)
+            if self.lost_until_ms == NEVER and not self.has_holds():
+                self.last_releases.append(release)
+            else:
+                self._outputs.complete(release)
 
     def set_value(self, change: SetValue) -> None:
         request = pb.SetValueRequest(acquire_id=self._attempt_of[change.acquire].id, value=change.value)
@@ -123,7 +135,9 @@ class Locks:
     def end_overdue_holds(self, now: float) -> None:
         for attempt in [each for each, end in self._hold_ends.items() if end <= now]:
             del self._hold_ends[attempt]
-            if attempt.releases is None:
+            if attempt.releases is None and attempt.acquire:
+                # The cluster adds about 1%, and may need several log entries to end many holds.
+                attempt.acquire.lost_until_ms = attempt.granted_ms + 1.02 * attempt.spec.max_hold_ms + 1000
                 self._lose(attempt, f"its maximum hold time of {attempt.spec.max_hold_ms / 1000:g} s is over", False)
         self.next_hold_end = min(self._hold_ends.values(), default=NEVER)
 
@@ -318,7 +332,7 @@ class Locks:
             acquire.token, acquire.fence_floor, acquire.previous = attempt.token, grant.fence_floor, grant.previous
             if max_hold_ms := attempt.spec.max_hold_ms:
                 acquire.ends_at = self._hold_clock.end_of(attempt.sent_at, grant.granted_time_ms, max_hold_ms)
-                self._hold_ends[attempt] = acquire.ends_at
+                self._hold_ends[attempt], attempt.granted_ms = acquire.ends_at, grant.granted_time_ms
                 self.next_hold_end = min(self.next_hold_end, acquire.ends_at)
             acquire.lease = self.lease
             self._outputs.complete(acquire)

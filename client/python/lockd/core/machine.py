@@ -186,6 +186,8 @@ class Machine:
             displaced = [acquire for session in self._sessions for acquire in session.displaced if not acquire.is_done]
             for session in self._sessions:
                 session.displaced = []
+                for release in session.locks.last_releases if session.has_ended else ():
+                    self.outputs.complete(release)
             self._sessions = [session for session in self._sessions if not session.has_ended]
             for acquire in displaced:
                 self._open_session(now + _REOPEN_PAUSE).locks.add(acquire)

@@ -87,6 +87,8 @@ class Acquire(Operation):
     ends_at = NEVER  # when the maximum hold time is over
     loss = ""  # why the hold ended without a release
     was_taken_away = False  # The cluster ended the hold while the lease was still valid.
+    # Set if the hold is lost here, but not in the cluster: the cluster time at which it will have ended by itself, or NEVER.
+    lost_until_ms = 0.0
     give_back: "GiveBack | None" = None  # set from the end of the lease until the Release
 
     def __init__(self, spec: Spec) -> None:

@@ -126,12 +126,19 @@ class Session:
 
     def _attach_or_close(self, link: Link, now: float) -> float:
         opcode = wire.CLOSE if self.is_attached else wire.ATTACH if self.id else wire.OPEN
+        if opcode == wire.CLOSE and not self._hold_clock.has_passed(self.locks.lost_until_ms):
+            if self.locks.lost_until_ms != NEVER or link.hello.feature_level < 6:
+                self.has_ended = True  # It is left to expire.
+                return now
+            opcode = wire.ABANDON
         if opcode in self._in_flight:
             return NEVER
         if now < self._retry_at:
             return self._retry_at
         if opcode == wire.CLOSE:
             request = pb.CloseSessionRequest(session_id=self.id)
+        elif opcode == wire.ABANDON:
+            request = pb.AbandonSessionRequest(session_id=self.id, nonce=self._nonce, is_lost=True)
         elif opcode == wire.ATTACH:
             request = pb.AttachSessionRequest(session_id=self.id, nonce=self._nonce)
         else:
@@ -163,7 +170,7 @@ class Session:
             return
         if isinstance(reply, pb.Error):
             self._on_error(opcode, reply, now)
-        elif opcode == wire.CLOSE:
+        elif opcode in (wire.CLOSE, wire.ABANDON):
             self.has_ended = True
         elif opcode == wire.OPEN:
             if lease := self._new_lease(sent, now):  # Otherwise the open is repeated.
