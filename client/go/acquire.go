@@ -34,7 +34,8 @@ type acquire struct {
 	place   *list.Element // in session.unsent, or nil
 	id      uint64        // 0 until the request is sent
 	grant   *pb.Grant
-	err     error // why the request failed or the lock was lost
+	err     error           // why the request failed or the lock was lost
+	logged  <-chan struct{} // is closed when the loss has been logged, or nil
 
 	outer   []outerHold // the locks that the caller keeps while it waits
 	follows *mutation   // a cancel whose reply must arrive before the request is sent, or nil

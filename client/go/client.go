@@ -82,7 +82,8 @@ func New(config Config) (*Client, error) {
 
 // Close fails all waiting requests with ErrClosed, and cancels the contexts of all locks. It does
 // not release those locks, because their code may still run. Instead it waits, for at most
-// Config.Timeout, until their holders have called Unlock and the cluster has confirmed it.
+// Config.Timeout, until their holders have called Unlock and the cluster has confirmed it. These locks
+// end together as expired, so their lock-delay applies.
 //
 // If locks may remain after that, they expire after the TTL, and Close returns an error. Further
 // calls return the same result.
@@ -162,6 +163,8 @@ func (c *Client) stopIfDone() bool {
 		} else if c.isClosing && len(s.acquires) > 0 {
 			c.closed.err = fail(ErrUnavailable, "%d locks or requests may remain for the TTL of %v: %s",
 				len(s.acquires), c.config.TTL, c.describeOutage())
+		} else if s.lostUntilMs == neverMs && c.lost.isSupported {
+			c.closed.err = fail(ErrUnavailable, "lost locks may remain for the TTL of %v: %s", c.config.TTL, c.describeOutage())
 		}
 		s.end("the client was closed")
 	}

@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	requeuePause = 50 * time.Millisecond
-	logWaitMax   = time.Second
-	enclosingMax = 64
+	requeuePause  = 50 * time.Millisecond
+	cancelWaitMax = 100 * time.Millisecond
+	logWaitMax    = time.Second
+	enclosingMax  = 64
 )
 
 // A Lock is one grant. It is held until Unlock is called or it is lost, and cannot be used again.
@@ -30,7 +31,7 @@ type Lock struct {
 // longer affects the lock.
 //
 // If ctx ends, the error matches ctx.Err(). If its deadline passes during the wait, the error also
-// matches ErrBusy or ErrUnavailable.
+// matches ErrBusy or ErrUnavailable. Lock first waits up to 100 ms for the cluster to withdraw the request.
 //
 // Locks are not re-entrant. If ctx derives from the context of a lock that blocks the request,
 // even indirectly through other clients, Lock returns ErrDeadlock. If a lock from whose context ctx
@@ -143,7 +144,23 @@ func (c *Client) attempt(ctx context.Context, request *pb.AcquireRequest, outer 
 	if a.err != nil {
 		return a, a.err
 	}
+	c.awaitWithdrawal(a)
 	return a, errRetry
+}
+
+// awaitWithdrawal waits briefly until the cluster has ended an abandoned request, because the program
+// may exit next. It unlocks Client.mu meanwhile.
+func (c *Client) awaitWithdrawal(a *acquire) {
+	limit, cancel := context.WithTimeout(context.Background(), cancelWaitMax)
+	defer cancel()
+	for a.id != 0 && !a.isOver && limit.Err() == nil {
+		c.mu.Unlock()
+		select {
+		case <-a.wake:
+		case <-limit.Done():
+		}
+		c.mu.Lock()
+	}
 }
 
 func (c *Client) submit(request *pb.AcquireRequest, outer []outerHold) (a *acquire, err error) {
@@ -266,6 +283,9 @@ func (l *Lock) unlock(isUnused bool) error {
 		cancelAll(cancels, cause)
 		c.mu.Lock()
 	}
+	if a.err != nil && !a.isOver && !a.isRevoked && !isUnused {
+		s.dropLost(a)
+	}
 	s.giveBackIfLost()
 	if !a.isOver {
 		s.release(a)
@@ -279,6 +299,15 @@ func (l *Lock) unlock(isUnused bool) error {
 			awaitWarning(logged)
 			c.mu.Lock()
 		}
+	}
+	if logged, endsSession := a.logged, s.lostUntilMs == neverMs && s.holds == 0; logged != nil {
+		c.mu.Unlock()
+		if endsSession {
+			notify(c.wake)
+			<-c.closed.done
+		}
+		awaitWarning(logged)
+		c.mu.Lock()
 	}
 	return a.err
 }

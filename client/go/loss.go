@@ -2,32 +2,40 @@ package lockd
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"time"
 )
 
-const loggedNamesMax = 8
+const (
+	loggedNamesMax = 8
+	neverMs        = math.MaxInt64
+)
 
 // lose records and logs that a lock has ended without a release.
 func (a *acquire) lose(why string, cause error) {
 	if a.signalLoss(why, cause) {
-		a.session.client.config.warn("lost the lock %q: %s", a.request.Name, why)
+		a.logged = a.session.client.config.warn("lost the lock %q: %s", a.request.Name, why)
 	}
 }
 
 // loseHolds loses all locks up to a stage, and logs one line for them.
 func (s *session) loseHolds(through stage, why string, cause error) {
+	var lost []*acquire
 	var names []string
 	for _, a := range s.acquires {
 		if a.stage <= through && a.signalLoss(why, cause) {
-			names = append(names, fmt.Sprintf("%q", a.request.Name))
+			lost, names = append(lost, a), append(names, fmt.Sprintf("%q", a.request.Name))
 		}
 	}
 	if more := len(names) - loggedNamesMax; more > 0 {
 		names = append(names[:loggedNamesMax], fmt.Sprintf("and %d more", more))
 	}
 	if len(names) > 0 {
-		s.client.config.warn("lost the lock %s: %s", strings.Join(names, ", "), why)
+		logged := s.client.config.warn("lost the lock %s: %s", strings.Join(names, ", "), why)
+		for _, a := range lost {
+			a.logged = logged
+		}
 	}
 }
 
@@ -95,11 +103,37 @@ func (a *acquire) refineMaxHold() {
 
 func (a *acquire) isOverdue() bool { return a.maxHold() > 0 && a.session.checkedAt >= a.endsAt }
 
-// checkMaxHold loses an overdue lock. The cluster is about to end it. A release would waive the
-// lock-delay, and hide from the next holder that the work was cut short.
+// checkMaxHold loses an overdue lock.
 func (a *acquire) checkMaxHold() {
-	if a.stage == stageHeld && a.err == nil && a.isOverdue() {
+	if a.stage == stageHeld && !a.isOver && !a.isRevoked && a.isOverdue() {
 		a.lose(fmt.Sprintf("its maximum hold time of %v has passed", a.maxHold()), nil)
-		a.session.forget(a)
+		// The cluster adds about 1%, and may need several log entries to end many holds.
+		a.session.leave(a, a.grant.HoldDeadlineMs+a.request.MaxHoldMs/50+1000)
 	}
+}
+
+// leave forgets a lost lock, which the cluster keeps until untilMs at most. A release or a close
+// would waive the lock-delay, and tell the next holder that the work is complete.
+func (s *session) leave(a *acquire, untilMs int64) {
+	if untilMs > s.lostUntilMs {
+		s.lostUntilMs = untilMs
+	}
+	s.forget(a)
+}
+
+// dropLost handles the Unlock of a lock that was lost through Close or through an outer lock. Only
+// the end of the session can end it as lost. If the session is still needed, it is released.
+func (s *session) dropLost(a *acquire) {
+	if s.client.isClosing {
+		s.leave(a, neverMs)
+		return
+	}
+	isNeeded := s.unsent.Len() > 0 || !s.window.isSettled() || !s.client.lost.isSupported
+	for _, other := range s.acquires {
+		if isNeeded || other.stage < stageHeld || other.err == nil || other.isRevoked {
+			return
+		}
+	}
+	s.isLost = true
+	s.end("")
 }

@@ -47,6 +47,26 @@ func TestKeepAlivesDoNotRenewTheGracePeriod(t *testing.T) {
 	expectText(t, lock.Err(), ErrLost, "grace period of 1m0s")
 }
 
+func TestALockThatIsLostWithItsOuterLockIsGivenBackUnlessItsSessionIsNeeded(t *testing.T) {
+	t.Parallel()
+	for _, isNeeded := range []bool{false, true} {
+		first, second := newFakeNode(t, usual), newFakeNode(t, atLevelSix())
+		inner, err := second.client.Lock(hold(t, first.client, "outer").Context(), "inner")
+		expect(t, err)
+		if isNeeded {
+			other := hold(t, second.client, "other")
+			defer func() { expect(t, other.Unlock()) }()
+		}
+		first.suspend(2 * first.client.config.TTL)
+		expect(t, inner.Unlock(), ErrLost)
+		if isNeeded {
+			received[*pb.ReleaseRequest](t, second, 1)
+		} else {
+			received[*pb.AbandonSessionRequest](t, second, 1)
+		}
+	}
+}
+
 func TestMaxHoldEndsOnlyItsLock(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, usual)

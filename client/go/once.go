@@ -104,8 +104,8 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 	if err := job(lock.newContext(ctx), lock, period.Key); err != nil {
 		return true, lock.addLoss(err)
 	}
-	hasFailed = false
 	if err = lock.Err(); err == nil {
+		hasFailed = false
 		err = c.mark(Detach(ctx), lock, marker, period.Keep) // The work is done, even if ctx has ended.
 	}
 	if err != nil {

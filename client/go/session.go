@@ -26,7 +26,8 @@ type session struct {
 	isBusy       bool // An open, attach or close is unanswered.
 	isPinging    bool
 	hasEnded     bool
-	isLost       bool // Its deadline has ended it, and it has yet to be given back.
+	isLost       bool  // Its deadline has ended it, and it has yet to be given back.
+	lostUntilMs  int64 // Until this cluster time, the cluster may keep a lock that is lost here.
 	transmission uint64
 	lease        lease
 	isInJeopardy bool
@@ -38,8 +39,8 @@ type session struct {
 
 	waiterInterval time.Duration // of pings, if the leader has many clients
 
-	// An acquire stays here until the cluster has confirmed its end. So the cluster has no hold
-	// that is unknown to the client, and Reconcile is not needed.
+	// An acquire stays here until the cluster has confirmed its end, or it is left to end as lost.
+	// So Reconcile is not needed.
 	acquires map[uint64]*acquire
 	unsent   list.List // of *acquire
 	window   window
@@ -115,13 +116,20 @@ func (s *session) endByCluster(cause string) {
 	s.end(cause)
 }
 
-// retire closes the session if it is empty. It reports whether nothing is left to wait for.
+// retire ends the session if it is empty. It reports whether nothing is left to wait for.
 func (s *session) retire() bool {
 	c := s.client
 	if s.isEmpty() && s.isAttached && !s.isBusy && s.pausedUntil.IsZero() {
-		s.send(c.link, opClose, &pb.CloseSessionRequest{SessionId: s.id})
+		switch {
+		case s.lostUntilMs <= s.lease.clusterTimeMs:
+			s.send(c.link, opClose, &pb.CloseSessionRequest{SessionId: s.id})
+		case s.lostUntilMs == neverMs && c.lost.isSupported:
+			s.send(c.link, opAbandon, &pb.AbandonSessionRequest{SessionId: s.id, Nonce: s.nonce[:], IsLost: true})
+		default: // It is left to expire.
+			return true
+		}
 	}
-	return !c.isReachable() && (s.isEmpty() || s.checkDeadline() <= 0)
+	return !c.isReachable() && ((s.isEmpty() && s.lostUntilMs != neverMs) || s.checkDeadline() <= 0)
 }
 
 func (s *session) detach() {
@@ -245,7 +253,7 @@ func (s *session) onReply(op opcode, reply proto.Message, sent time.Duration) {
 		if m.Epoch == s.epoch {
 			s.lease.pingedAt = sent
 		}
-	case *pb.CloseSessionReply:
+	case *pb.CloseSessionReply, *pb.AbandonSessionReply:
 		s.end("")
 	case *pb.OpenSessionReply:
 		s.id, s.epoch, s.isAttached, s.overload = m.SessionId, m.Epoch, true, ""
