@@ -326,7 +326,7 @@ final class Engine {
   /** Without a link, only a release or cancellation in a live session is worth waiting for. */
   private boolean isDrained(Session session) {
     if (session.hasEnded) return true;
-    if (link == null) return session.locks.isSettled() || session.hasExpired;
+    if (link == null) return (session.locks.isSettled() && !session.locks.mustGiveBack()) || session.hasExpired;
     return session.locks.isSettled() && !session.locks.isEmpty(); // An empty session is about to be closed.
   }
 

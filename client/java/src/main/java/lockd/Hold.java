@@ -125,6 +125,7 @@ public final class Hold implements AutoCloseable {
   public CompletableFuture<Void> closeAsync() {
     CompletableFuture<Void> result = state.released.thenAcceptAsync(logged -> {
       Threads.awaitWarning(logged);
+      Threads.awaitWarning(state.lossLogged);
       state.throwIfLost();
     }, state.engine.completions);
     release();
@@ -146,6 +147,7 @@ public final class Hold implements AutoCloseable {
   private void awaitRelease() {
     state.engine.wakeups.awaitUninterruptibly(state.released);
     Threads.awaitWarning(state.released.join());
+    Threads.awaitWarning(state.lossLogged);
   }
 
   /** Starts the release. */

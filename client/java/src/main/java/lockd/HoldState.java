@@ -17,6 +17,8 @@ final class HoldState {
   volatile LockRequest request; // A downgrade changes this and the id.
   volatile long acquireId;
   volatile boolean isClosed;
+  /** The latch of the warning of its loss, or null. */
+  volatile CountDownLatch lossLogged;
   /** The list of the thread that it belongs to, or null. */
   volatile List<HoldState> threadHolds;
 

@@ -60,6 +60,11 @@ final class Lease {
     if (remaining(now) > 0) pingedAt = Math.max(pingedAt, sentAt);
   }
 
+  /** Returns whether the cluster's clock is known to have reached {@code timeMs}. Only the engine calls this. */
+  boolean hasPassed(long timeMs) {
+    return timeMs <= clusterTimeMs;
+  }
+
   /** Returns a time before which the cluster's clock does not reach {@code timeMs}. Only the engine calls this. */
   long localTimeOf(long timeMs) {
     return renewedAt + certain((timeMs - clusterTimeMs) * Clock.MILLISECOND);

@@ -110,7 +110,8 @@ public final class LockdClient implements AutoCloseable {
    * Waits for a lock without blocking, runs a task under it, and releases it when the task ends.
    *
    * <p>If the returned future is cancelled or times out before the task starts, or the executor rejects the task, then
-   * the task never runs and nothing stays held. A task that has started keeps its lock until it ends.
+   * the task never runs and nothing stays held. A task that has started keeps its lock until it ends. If it
+   * returns an unfinished future, the client does not wait for that, and logs a warning.
    *
    * @param <T> the result of the task
    * @param request what to lock
@@ -185,7 +186,7 @@ public final class LockdClient implements AutoCloseable {
    * Fails all waiting requests and closes the session, waiting at most 5 seconds for the cluster.
    *
    * <p>Code may still be running under an open hold, so the client does not release it. The hold is reported as lost,
-   * and its lock passes on when the hold is closed, or after the TTL. Unless the hold belongs to the calling thread,
+   * and expires when all such holds are closed, or after the TTL. Unless the hold belongs to the calling thread,
    * this method first waits for that, up to the {@linkplain Builder#timeout timeout}. So it suits a shutdown hook.
    */
   @Override

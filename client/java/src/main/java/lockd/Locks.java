@@ -20,8 +20,8 @@ import lockd.Window.Mutation;
 /**
  * The waiters and holds of one session.
  *
- * <p>An acquire is remembered until the cluster has confirmed its end. The cluster therefore cannot have a hold that is
- * unknown here, and the client needs no Reconcile request.
+ * <p>An acquire is remembered until the cluster has confirmed its end, or it is left to end as lost. The client
+ * therefore needs no Reconcile request.
  */
 final class Locks {
   private static final int RESERVED_ROOM = Window.SIZE / 2; // for releases and cancellations
@@ -48,6 +48,8 @@ final class Locks {
   String fatalError;
   /** If the lease has ended with open holds, the request to send when the last of them is closed. */
   byte[] giveBack;
+  /** Until this cluster time, a close would release a lost hold as complete. NEVER if one does not end by itself. */
+  long lostUntilMs;
   /** How soon after the last renewal a maximum hold time needs the next one, to be accurate. */
   long renewWithin = Clock.NEVER;
 
@@ -128,21 +130,19 @@ final class Locks {
   /** {@code isUnused} means that no code has run under the hold. */
   void release(HoldState hold, boolean isUnused, long now) {
     if (hold.isClosed) return;
-    boolean isOverdue = !isUnused && hold.isOverdue(now);
-    if (isOverdue) OpenHolds.lose(List.of(hold), hold.describeLoss());
+    if (!isUnused && hold.isOverdue(now)) OpenHolds.lose(List.of(hold), hold.describeLoss());
     hold.markClosed();
     open.remove(hold);
     if (giveBack != null && open.isEmpty()) engine.lostSessions.add(giveBack);
     if (hold.released.isDone()) return;
-    if (isOverdue) { // The cluster is about to end it. A release would waive the lock-delay, and reset `previous`.
-      attempts.remove(hold.acquireId);
-      hold.released.complete(null);
+    Attempt attempt = attempts.get(hold.acquireId);
+    if (hold.isLost() && !isUnused && attempt.revokedId == 0) {
+      leave(attempt, now);
       return;
     }
     // The flag passes `previous` on to the next holder, and waives at-least. Feature level 1 knows none of them.
     boolean needsFlag = isUnused && (hold.grant.previous() != Hold.Previous.RELEASED || hold.request.atLeastMs > 0);
     awaitedSince.put(hold.released, now);
-    Attempt attempt = attempts.get(hold.acquireId);
     urgent.add(new Mutation(Frame.RELEASE, now,
         head -> attempt.revokedId != 0 ? Requests.confirmRevocation(head, attempt.revokedId)
             : Requests.release(head, hold.firstName(), hold.grant.token(), needsFlag),
@@ -153,6 +153,26 @@ final class Locks {
           attempts.remove(attempt.downgradeId);
           stopAwaiting(hold.released);
         }));
+  }
+
+  /** Forgets a lost hold. A release would waive the lock-delay, and tell the next holder that the work is complete. */
+  private void leave(Attempt attempt, long now) {
+    HoldState hold = attempt.hold;
+    // The cluster adds about 1% to a maximum hold time, and may need several log entries to end many holds.
+    long endMs = hold.grant.clusterTimeMs() + hold.request.maxHoldMs + hold.request.maxHoldMs / 50 + 1000;
+    lostUntilMs = Math.max(lostUntilMs, hold.isOverdue(now) ? endMs : Clock.NEVER);
+    attempts.remove(attempt.id);
+    attempts.remove(attempt.downgradeId);
+    if (mustGiveBack()) {
+      awaitedSince.put(hold.released, now);
+    } else {
+      hold.released.complete(null);
+    }
+  }
+
+  /** Returns whether closing the client has lost holds, which end when the session is given back, and that is due. */
+  boolean mustGiveBack() {
+    return lostUntilMs == Clock.NEVER && open.isEmpty();
   }
 
   /** Makes an exclusive hold shared. If the cluster refuses, the hold stays exclusive, which is safe. */
@@ -179,13 +199,13 @@ final class Locks {
   /** Like {@link #stopAwaitingReleases}, but logs a warning if there are any. */
   void timeOutReleases(long before) {
     if (awaitedSince.isEmpty() || awaitedSince.values().iterator().next() >= before) return;
-    engine.releaseWarning =
-        Threads.startWarning("a release or downgrade is not confirmed, and continues: " + engine.describeOutage());
+    String outage = engine.describeOutage();
+    engine.releaseWarning = Threads.startWarning(() -> "a release or downgrade is not confirmed, and continues: " + outage);
     stopAwaitingReleases(before, engine.releaseWarning);
   }
 
   /** Lets callers stop waiting for releases and downgrades that began before this time. The requests continue. */
-  private void stopAwaitingReleases(long before, CountDownLatch logged) {
+  void stopAwaitingReleases(long before, CountDownLatch logged) {
     awaitedSince.entrySet().removeIf(entry -> {
       if (entry.getValue() < before) entry.getKey().complete(logged);
       return entry.getValue() < before;

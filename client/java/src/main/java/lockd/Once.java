@@ -146,6 +146,7 @@ public final class Once {
         markFailure(acquirer, name, period);
         throw e;
       }
+      if (!hold.isHeld()) markFailure(acquirer, name, period);
       mark(acquirer, hold, marker, settings.ttl());
       return true;
     } finally {

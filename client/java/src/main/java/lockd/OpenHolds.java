@@ -8,6 +8,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CountDownLatch;
 import java.util.stream.Collectors;
 
 /** The holds of one session that are not closed. It signals their jeopardy and loss, and logs likely mistakes. */
@@ -30,7 +31,8 @@ final class OpenHolds {
     }
     if (lost.isEmpty()) return;
     // The first formatting loads many classes, which must not delay the callbacks.
-    Threads.tryStart(Threads.NEW, () -> Threads.log("lost the lock " + names(lost) + ": " + cause, null));
+    CountDownLatch logged = Threads.startWarning(() -> "lost the lock " + names(lost) + ": " + cause);
+    for (HoldState hold : lost) hold.lossLogged = logged;
   }
 
   boolean isEmpty() {
@@ -118,7 +120,7 @@ final class OpenHolds {
         + "client is closed; use try-with-resources or supplyLocked", null);
   }
 
-  private static String names(List<HoldState> holds) {
+  static String names(List<HoldState> holds) {
     return quote(holds.stream().map(hold -> hold.request.claims.get(0).name()).toList());
   }
 

@@ -125,14 +125,23 @@ final class Session {
 
   private void attachOrClose(Link link, long now) {
     isChanging = true;
-    if (isAttached) {
+    if (isAttached && locks.lease.hasPassed(locks.lostUntilMs)) {
       send(link, Frame.CLOSE, Requests.close(id()), now);
+    } else if (isAttached && locks.mustGiveBack() && link.hello.featureLevel() >= 6) {
+      send(link, Frame.ABANDON, Requests.giveBack(id(), nonce), now);
+    } else if (isAttached) {
+      finish(); // It is left to expire.
     } else if (id() != 0) {
       send(link, Frame.ATTACH, Requests.attach(id(), nonce), now);
     } else {
       send(link, Frame.OPEN, Requests.open(nonce, Clock.millisRoundedUp(settings.ttl()), settings.grace() / MILLISECOND,
           settings.owner()), now);
     }
+  }
+
+  private void finish() {
+    locks.stopAwaitingReleases(NEVER, null);
+    hasEnded = true;
   }
 
   /** The client learns only at a renewal that an operator has ended its session. The cap bounds that delay. */
@@ -155,8 +164,8 @@ final class Session {
       } else if (reply instanceof Reply.Pinged pinged) { // The node has checked the epoch.
         waiterInterval = pinged.waiterInterval();
         locks.lease.renewGrace(sentAt, now);
-      } else if (opcode == Frame.CLOSE) {
-        hasEnded = true;
+      } else if (opcode == Frame.CLOSE || opcode == Frame.ABANDON) {
+        finish();
       }
     });
   }

@@ -6,6 +6,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 
 /** The daemon threads of all clients. Each task starts at once, so no task can block another. */
 final class Threads {
@@ -58,10 +59,10 @@ final class Threads {
   }
 
   /** Like {@link #warn}, but returns a latch for {@link #awaitWarning}. */
-  static CountDownLatch startWarning(String message) {
+  static CountDownLatch startWarning(Supplier<String> message) {
     CountDownLatch logged = new CountDownLatch(1);
     tryStart(NEW, () -> {
-      log(message, null);
+      log(message.get(), null);
       logged.countDown();
     });
     return logged;
