@@ -55,7 +55,7 @@ var import_node_fs = require("node:fs");
 var import_node_https2 = require("node:https");
 var import_node_path = require("node:path");
 var import_node_tls = require("node:tls");
-var import_node_util2 = require("node:util");
+var import_node_util3 = require("node:util");
 
 // lockd.mjs
 var import_node_crypto = require("node:crypto");
@@ -67,6 +67,7 @@ var import_node_os = __toESM(require("node:os"), 1);
 var import_consumers = require("node:stream/consumers");
 var import_promises = require("node:timers/promises");
 var import_node_url = require("node:url");
+var import_node_util = require("node:util");
 var USABLE = 0.9;
 var REACHED = 0.6;
 var CONFIRM_MS = 1e4;
@@ -77,6 +78,7 @@ var REFRESH_MS = 3e4;
 var WAITERS_MAX = 32;
 var BATCH = 8;
 var UNDO_MS = 1e3;
+var ARRIVAL_MS = 1e3;
 var RELEASE_MS = 1e4;
 var BACKGROUND_MS = 3e3;
 var FETCH_EVERY = 5;
@@ -127,6 +129,7 @@ function nameIn(url) {
   const hostname2 = URL.canParse(url) ? new URL(url).hostname : "";
   return /^[\d.]*$|^\[/.test(hostname2) ? void 0 : hostname2;
 }
+var toResponse = (status, content, headers) => new Response(content || null, { status, headers: { "Lockd-Time": headers?.["lockd-time"] ?? "" } });
 async function dispatch(url, init, address) {
   const { dispatcher, method, headers, body, signal } = (
     /** @type {any} */
@@ -137,7 +140,7 @@ async function dispatch(url, init, address) {
   if (address) target.hostname = address.includes(":") ? `[${address}]` : address;
   const request = { origin: target.origin, path: target.pathname + target.search, method, headers: all, body, signal };
   const response = await dispatcher.request(request), status = response.statusCode, content = await response.body.text();
-  return status >= 300 && status < 400 ? fetch(url, init) : new Response(content || null, { status });
+  return status >= 300 && status < 400 ? fetch(url, init) : toResponse(status, content, response.headers);
 }
 async function sendDirectly(url, init, address, agent) {
   const { dispatcher, method, headers, body, signal } = (
@@ -159,7 +162,7 @@ async function sendDirectly(url, init, address, agent) {
   const status = response.statusCode, content = await (0, import_consumers.text)(response);
   signal.removeEventListener("abort", abort);
   if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname2}`);
-  return new Response(content || null, { status });
+  return toResponse(status, content, response.headers);
 }
 async function send(url, init, round, agent) {
   if (init.isDirect && !agent) return sendDirectly(url, init);
@@ -206,6 +209,7 @@ async function call(cluster, path, body, limit, stop) {
   let reached;
   let reply, lastError, problem = "", attempts = 0, unsent = 0, copies = 0;
   const onCopy = () => copies++;
+  let slowness = 0;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch();
     const endpoint = cluster.endpoints[node % cluster.endpoints.length], url = `${withoutPassword(endpoint)}/v1/${path}`;
@@ -218,8 +222,12 @@ async function call(cluster, path, body, limit, stop) {
     });
     const round = Math.ceil(number / cluster.endpoints.length);
     const request = { ...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, endpoint, onDial, onCopy };
+    const margin = Math.max(Math.min(Math.max(patience, ARRIVAL_MS), limit - elapsed()), slowness);
+    if (path === "leases" && margin < Infinity) request.headers.set("Lockd-Not-After", `${Math.ceil(Date.now() + (cluster.skew_ms ?? 0) + margin)}`);
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
-      const { status, ok } = response;
+      const { status, ok } = response, time = Number(response.headers?.get("Lockd-Time"));
+      if (time) cluster.skew_ms = time - Date.now();
+      if (status === 408) slowness = time ? 2 * Math.max(margin, age()) : Infinity;
       const isTemporary = status >= 500 || status === 408 || body?.lease && [404, 421, 429].includes(status);
       if (isTemporary) throw new Error(`${url}: ${await response.text()}`);
       const json = await response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
@@ -352,20 +360,21 @@ function persist(cluster, total, attempt) {
   })();
   return first;
 }
-function giveBack(cluster, request, { lease, previous }, isUnused) {
+function giveBack(cluster, request, { lease, previous }, use) {
   const release = (flag) => persist(cluster, Math.max(cluster.ttl_ms, OUTAGE_MS), (nodes, limit) => call(nodes, "leases/release", { lease, ...flag }, limit));
-  if (!isUnused || !request.at_least_ms && previous === "released") return release({});
+  if (use === "lost") return release({ lost: true });
+  if (!use || !request.at_least_ms && previous === "released") return release({});
   return release({ unused: true }).catch((error) => error?.code === "invalid" ? release({}) : Promise.reject(error));
 }
 async function undo(cluster, body, grant) {
-  if (grant) return giveBack(cluster, body, grant, true);
+  if (grant) return giveBack(cluster, body, grant, "unused");
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
   const total = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
   if (hasDelay || total > CONFIRM_MS) await findNode(cluster, 0.75 * UNDO_MS);
   else if (!await isAnswered(cluster, total)) return;
   await persist(cluster, total, async (nodes, limit) => {
     const found = await call(nodes, "leases", { ...body, wait_ms: hasDelay ? 1 : 0, poll_ms: void 0 }, limit);
-    await giveBack(nodes, body, found, true).catch(() => {
+    await giveBack(nodes, body, found, "unused").catch(() => {
     });
   });
 }
@@ -399,9 +408,15 @@ async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased
   const release = async () => {
     const wasHeld = held();
     ended.abort(failure("lost", "the lock was lost", "it was released"));
+    const use = isUnused?.() ? "unused" : wasHeld || ended.signal.reason.cause?.code === "lost" ? void 0 : "lost";
+    if (use === "lost" && grant.ttl_ms < cluster.ttl_ms) {
+      (0, import_promises.setTimeout)(Math.min((1 - USABLE) * grant.ttl_ms + Number(request.max_hold_ms) / 50 + CONFIRM_MS, cluster.ttl_ms), null, { ref: false }).then(() => giveBack(cluster, request, grant, use)).catch(() => {
+      });
+      throw ended.signal.reason;
+    }
     const error = await new Promise((resolve2) => {
       const timer = setTimeout(() => resolve2(outage(cluster.problem)), Math.min(cluster.timeout_ms ?? Infinity, RELEASE_MS));
-      giveBack(cluster, request, grant, isUnused?.()).then(resolve2, resolve2).finally(() => clearTimeout(timer));
+      giveBack(cluster, request, grant, use).then(resolve2, resolve2).finally(() => clearTimeout(timer));
     });
     if (!wasHeld) throw ended.signal.reason;
     if (!error.ok && error.code !== "lost") onUnreleased?.(error.message);
@@ -411,10 +426,15 @@ async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased
   };
   return { token: grant.token, fenceFloor: grant.fence_floor, previous: grant.previous, signal: ended.signal, held, release };
 }
+async function finish(result) {
+  const value = await result, promises = Array.isArray(value) ? value.filter(import_node_util.types.isPromise) : [];
+  if (promises.length > 0) await Promise.allSettled(promises).then(() => Promise.all(promises));
+  return value;
+}
 async function guard(lock, work) {
   let value;
   try {
-    value = await work();
+    value = await finish(work());
   } catch (error) {
     await lock.release().catch(() => {
     });
@@ -425,7 +445,7 @@ async function guard(lock, work) {
 }
 
 // request.mjs
-var import_node_util = require("node:util");
+var import_node_util2 = require("node:util");
 var HOLD_OPTIONS = ["signal", "value", "maxHoldMs", "lockDelayMs", "onJeopardy"];
 var LOCK_OPTIONS = [...HOLD_OPTIONS, "mode", "permits", "of", "waitMs", "atLeastMs"];
 function check(isValid, message) {
@@ -437,12 +457,12 @@ function checkOptions(options, known) {
     check(known.includes(key), `${key} is not an option; the options are: ${known.join(", ")}`);
     if (value === void 0 || !/Ms$|^of$|^permits$/.test(key)) continue;
     const isNumber = key === "waitMs" ? typeof value === "number" : Number.isInteger(value);
-    check(isNumber && value >= 0, `${key} must be a whole number that is not negative, but is ${(0, import_node_util.inspect)(value)}`);
+    check(isNumber && value >= 0, `${key} must be a whole number that is not negative, but is ${(0, import_node_util2.inspect)(value)}`);
   }
 }
 function refuseGenerator(work) {
   check(
-    !import_node_util.types.isGeneratorFunction(work) && !import_node_util.types.isGeneratorObject(work),
+    !import_node_util2.types.isGeneratorFunction(work) && !import_node_util2.types.isGeneratorObject(work),
     "the lock cannot protect a generator, whose code would run after the release; iterate over it inside the function"
   );
 }
@@ -575,7 +595,7 @@ var Credentials = class {
   #load(known = []) {
     try {
       const contents = this.#paths.map((path) => path && readText(path)), [ca, cert, key, text2] = contents;
-      const same = known.find((version) => (0, import_node_util2.isDeepStrictEqual)(version.contents, contents)), token = text2?.trim();
+      const same = known.find((version) => (0, import_node_util3.isDeepStrictEqual)(version.contents, contents)), token = text2?.trim();
       if (same) return same;
       checkPem(ca, cert, key);
       check(
@@ -679,7 +699,8 @@ async function mark(client, lock, marker, keep) {
   throw lock.signal.reason;
 }
 function markFailure(client, name, key, atLeastMs) {
-  return client.withLock(`${name}/failed`, () => touch(client, `${name}/failed/${key}`, { atLeastMs }), { mode: "shared", waitMs: 0 });
+  return client.withLock(`${name}/failed`, () => touch(client, `${name}/failed/${key}`, { atLeastMs }), { mode: "shared", waitMs: 0 }).catch(() => {
+  });
 }
 async function once(client, name, job, options, warnOfKey) {
   checkOptions(options, [...HOLD_OPTIONS, "everyMs", "period", "keepMs", "waitMs"]);
@@ -698,16 +719,16 @@ async function once(client, name, job, options, warnOfKey) {
     if (!lock.held()) throw lock.signal.reason;
     hasStarted = true;
     unusedLocks.delete(lock);
+    const length = everyMs || Math.max(1, Math.floor(keep / KEEP_PERIODS));
     try {
       const result = await job(lock, key);
       refuseGenerator(result);
       if (Array.isArray(result)) await Promise.allSettled(result).then(() => Promise.all(result));
     } catch (error) {
-      const length = everyMs || Math.max(1, Math.floor(keep / KEEP_PERIODS));
-      await markFailure(client, name, key, length).catch(() => {
-      });
+      await markFailure(client, name, key, length);
       throw error;
     }
+    if (!lock.held()) await markFailure(client, name, key, length);
     const marked = await mark(client, lock, marker, keep).catch((error) => error);
     if (marked === true) return true;
     throw failure("lost", `the job ran, but the period ${key} is not marked as done, and may run again`, marked);
@@ -813,7 +834,7 @@ var Client = class {
       let wasLost = false;
       const term = await this.withLock(name, async (lock) => {
         const stop = AbortSignal.any([lock.signal, options.signal ?? lock.signal]);
-        const result = (async () => task(lock, stop))();
+        const result = (async () => finish(task(lock, stop)))();
         await result.catch(() => {
         });
         await lock.release().catch(() => wasLost = true);

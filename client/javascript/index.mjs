@@ -2,7 +2,7 @@
 import {AsyncLocalStorage} from "node:async_hooks";
 import {hostname} from "node:os";
 import {connection} from "./connection.mjs";
-import {call, failure, guard, hold} from "./lockd.mjs";
+import {call, failure, finish, guard, hold} from "./lockd.mjs";
 import {keyWarner, once, unusedLocks} from "./once.mjs";
 import {HOLD_OPTIONS, check, checkOptions, escapeName, refuseGenerator, toRequest, unescapeText} from "./request.mjs";
 
@@ -101,7 +101,7 @@ export class Client {
       let wasLost = false;
       const term = await this.withLock(name, async (lock) => {
         const stop = AbortSignal.any([lock.signal, options.signal ?? lock.signal]);
-        const result = (async () => task(lock, stop))();
+        const result = (async () => finish(task(lock, stop)))();
         await result.catch(() => {});
         await lock.release().catch(() => (wasLost = true));
         return {result, stop};

@@ -9,6 +9,7 @@ import os from "node:os";
 import {text} from "node:stream/consumers";
 import {setImmediate, setTimeout as sleep} from "node:timers/promises";
 import {urlToHttpOptions} from "node:url";
+import {types} from "node:util";
 
 /** @typedef {(socket: import("node:net").Socket) => unknown} OnDial */
 /** @typedef {{dispatcher?: unknown, endpoint?: string, onDial?: OnDial, onCopy?: () => unknown, isDirect?: boolean}} Extras */
@@ -16,7 +17,7 @@ import {urlToHttpOptions} from "node:url";
 /** @typedef {{addresses: dns.LookupAddress[], age: () => number, error?: unknown, pending?: Promise<unknown>}} Host */
 /** @typedef {(url: string, init: Attempt, round: number, agent?: https.Agent) => Promise<Response>} Send */
 /** @typedef {{last?: number, problem?: string, unanswered?: number, renewal_ms?: number, queues?: Map<string, Set<AbortController>>}} State */
-/** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit, send?: Send} & State} Cluster */
+/** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit, send?: Send, skew_ms?: number} & State} Cluster */
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
 /** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
 /** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
@@ -33,6 +34,7 @@ const REFRESH_MS = 30_000; // between the look-ups of a name that no attempt nee
 const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds would leave no time for the holder's renewals.
 const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
 const UNDO_MS = 1000; // how long a failed acquire waits for its withdrawal, because the program may exit next
+const ARRIVAL_MS = 1000; // the least time that an acquire gets to reach a node
 const RELEASE_MS = 10_000; // how long the retries of a release keep the process alive
 const BACKGROUND_MS = 3000; // between later retries
 const FETCH_EVERY = 5; // of those retries. After an abort, `fetch` or a dispatcher can keep the process alive for 10 s.
@@ -109,6 +111,9 @@ function nameIn(url) {
   return /^[\d.]*$|^\[/.test(hostname) ? undefined : hostname;
 }
 
+/** @type {(status: number, content: string, headers?: Record<string, string>) => Response} */
+const toResponse = (status, content, headers) => new Response(content || null, {status, headers: {"Lockd-Time": headers?.["lockd-time"] ?? ""}});
+
 /**
  * Like `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
  * @type {(url: string, init: Attempt, address?: string) => Promise<Response>}
@@ -120,7 +125,7 @@ async function dispatch(url, init, address) {
   if (address) target.hostname = address.includes(":") ? `[${address}]` : address;
   const request = {origin: target.origin, path: target.pathname + target.search, method, headers: all, body, signal};
   const response = await dispatcher.request(request), status = response.statusCode, content = await response.body.text();
-  return status >= 300 && status < 400 ? fetch(url, init) : new Response(content || null, {status});
+  return status >= 300 && status < 400 ? fetch(url, init) : toResponse(status, content, response.headers);
 }
 
 /**
@@ -146,7 +151,7 @@ async function sendDirectly(url, init, address, agent) {
   signal.removeEventListener("abort", abort);
   // The program's `fetch` may add credentials, so only its refusal is final.
   if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname}`);
-  return new Response(content || null, {status});
+  return toResponse(status, content, response.headers);
 }
 
 /**
@@ -215,6 +220,7 @@ export async function call(cluster, path, body, limit, stop) {
   let /** @type {{attempt: Promise<unknown>, age: () => number} | undefined} the last handshake */ reached;
   let /** @type {any} */ reply, lastError, problem = "", attempts = 0, unsent = 0, copies = 0;
   const onCopy = () => copies++;
+  let slowness = 0; // how long a refused attempt has shown the way to a node to be, with a reserve
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch(); // A lease counts from the moment at which its request was sent.
     const endpoint = cluster.endpoints[node % cluster.endpoints.length], url = `${withoutPassword(endpoint)}/v1/${path}`;
@@ -229,8 +235,13 @@ export async function call(cluster, path, body, limit, stop) {
     });
     const round = Math.ceil(number / cluster.endpoints.length);
     const request = {...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, endpoint, onDial, onCopy};
+    // The kernel or a proxy can deliver an acquire after the next attempt has been served, or the call has failed.
+    const margin = Math.max(Math.min(Math.max(patience, ARRIVAL_MS), limit - elapsed()), slowness);
+    if (path === "leases" && margin < Infinity) request.headers.set("Lockd-Not-After", `${Math.ceil(Date.now() + (cluster.skew_ms ?? 0) + margin)}`);
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
-      const {status, ok} = response;
+      const {status, ok} = response, time = Number(response.headers?.get("Lockd-Time"));
+      if (time) cluster.skew_ms = time - Date.now();
+      if (status === 408) slowness = time ? 2 * Math.max(margin, age()) : Infinity;
       // A holder does not give up its lease because of the limits or the settings of one node or proxy.
       const isTemporary = status >= 500 || status === 408 || (body?.lease && [404, 421, 429].includes(status));
       if (isTemporary) throw new Error(`${url}: ${await response.text()}`);
@@ -400,12 +411,14 @@ function persist(cluster, total, attempt) {
 
 /**
  * Releases a lease. If it is unused, its `at_least_ms` is waived, and the next holder still learns of an earlier crash.
- * @type {(cluster: Cluster, request: LockRequest, grant: {lease: string, previous: string}, isUnused?: boolean) => Promise<any>}
+ * If it is lost, it ends as if it had expired. An older node refuses that, and the lease is then left to expire.
+ * @type {(cluster: Cluster, request: LockRequest, grant: {lease: string, previous: string}, use?: "unused" | "lost") => Promise<any>}
  */
-function giveBack(cluster, request, {lease, previous}, isUnused) {
+function giveBack(cluster, request, {lease, previous}, use) {
   const release = (/** @type {object} */ flag) =>
     persist(cluster, Math.max(cluster.ttl_ms, OUTAGE_MS), (nodes, limit) => call(nodes, "leases/release", {lease, ...flag}, limit));
-  if (!isUnused || (!request.at_least_ms && previous === "released")) return release({});
+  if (use === "lost") return release({lost: true});
+  if (!use || (!request.at_least_ms && previous === "released")) return release({});
   // An older node refuses the flag.
   return release({unused: true}).catch((error) => (error?.code === "invalid" ? release({}) : Promise.reject(error)));
 }
@@ -415,7 +428,7 @@ function giveBack(cluster, request, {lease, previous}, isUnused) {
  * @type {(cluster: Cluster, body: LockRequest, grant?: {lease: string, previous: string}) => Promise<void>}
  */
 async function undo(cluster, body, grant) {
-  if (grant) return giveBack(cluster, body, grant, true);
+  if (grant) return giveBack(cluster, body, grant, "unused");
   // An unconfirmed lease soon expires anyway, but its delay would outlast it. The retry can take the lock
   // itself, so it does not continue for as long as a release.
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
@@ -425,7 +438,7 @@ async function undo(cluster, body, grant) {
   await persist(cluster, total, async (nodes, limit) => {
     // A slower attempt may arrive after the release. Unlike a try, a wait is always withdrawn when its connection closes.
     const found = await call(nodes, "leases", {...body, wait_ms: hasDelay ? 1 : 0, poll_ms: undefined}, limit);
-    await giveBack(nodes, body, found, true).catch(() => {});
+    await giveBack(nodes, body, found, "unused").catch(() => {});
   });
 }
 
@@ -463,9 +476,17 @@ export async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnre
   const release = async () => {
     const wasHeld = held();
     ended.abort(failure("lost", "the lock was lost", "it was released"));
+    // After a 410, the cluster knows how the lease has ended, and a plain release confirms a revocation.
+    const use = isUnused?.() ? "unused" : wasHeld || ended.signal.reason.cause?.code === "lost" ? undefined : "lost";
+    if (use === "lost" && grant.ttl_ms < cluster.ttl_ms) {
+      // The cluster ends the hold first, so that the next holder is told "max_hold". That leaves the lease's session.
+      sleep(Math.min((1 - USABLE) * grant.ttl_ms + Number(request.max_hold_ms) / 50 + CONFIRM_MS, cluster.ttl_ms), null, {ref: false})
+        .then(() => giveBack(cluster, request, grant, use)).catch(() => {});
+      throw ended.signal.reason;
+    }
     const error = await new Promise((resolve) => {
       const timer = setTimeout(() => resolve(outage(cluster.problem)), Math.min(cluster.timeout_ms ?? Infinity, RELEASE_MS));
-      giveBack(cluster, request, grant, isUnused?.()).then(resolve, resolve).finally(() => clearTimeout(timer));
+      giveBack(cluster, request, grant, use).then(resolve, resolve).finally(() => clearTimeout(timer));
     });
     if (!wasHeld) throw ended.signal.reason;
     if (!error.ok && error.code !== "lost") onUnreleased?.(error.message);
@@ -478,13 +499,23 @@ export async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnre
 }
 
 /**
+ * Awaits the result of guarded code. If that is an array, the promises in it are part of the work.
+ * @type {<T>(result: T) => Promise<Awaited<T>>}
+ */
+export async function finish(result) {
+  const value = await result, promises = Array.isArray(value) ? value.filter(types.isPromise) : [];
+  if (promises.length > 0) await Promise.allSettled(promises).then(() => Promise.all(promises));
+  return value;
+}
+
+/**
  * Runs `work`, and then releases the lock. An error of `work` takes precedence over a loss.
  * @type {<T>(lock: Hold, work: () => T) => Promise<Awaited<T>>}
  */
 export async function guard(lock, work) {
   let value;
   try {
-    value = await work();
+    value = await finish(work());
   } catch (error) {
     await lock.release().catch(() => {});
     throw error;

@@ -92,11 +92,12 @@ async function mark(client, lock, marker, keep) {
 }
 
 /**
- * The second lock makes the marker leave room in a quota for that of a later success.
+ * Only operators read this marker, so errors are ignored. The second lock makes it leave room in a quota for that of a later success.
  * @type {(client: Client, name: string, key: string, atLeastMs: number) => Promise<unknown>}
  */
 function markFailure(client, name, key, atLeastMs) {
-  return client.withLock(`${name}/failed`, () => touch(client, `${name}/failed/${key}`, {atLeastMs}), {mode: "shared", waitMs: 0});
+  return client.withLock(`${name}/failed`, () => touch(client, `${name}/failed/${key}`, {atLeastMs}), {mode: "shared", waitMs: 0})
+    .catch(() => {});
 }
 
 /**
@@ -121,15 +122,16 @@ export async function once(client, name, job, options, warnOfKey) {
     if (!lock.held()) throw lock.signal.reason;
     hasStarted = true;
     unusedLocks.delete(lock);
+    const length = everyMs || Math.max(1, Math.floor(keep / KEEP_PERIODS));
     try {
       const result = await job(lock, key);
       refuseGenerator(result);
       if (Array.isArray(result)) await Promise.allSettled(result).then(() => Promise.all(result));
     } catch (error) {
-      const length = everyMs || Math.max(1, Math.floor(keep / KEEP_PERIODS));
-      await markFailure(client, name, key, length).catch(() => {}); // Only operators read this marker.
+      await markFailure(client, name, key, length);
       throw error;
     }
+    if (!lock.held()) await markFailure(client, name, key, length);
     const marked = await mark(client, lock, marker, keep).catch((error) => error);
     if (marked === true) return true;
     throw failure("lost", `the job ran, but the period ${key} is not marked as done, and may run again`, marked);

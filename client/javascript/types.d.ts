@@ -90,7 +90,10 @@ export interface LockdError extends Error {
 
 export class Client {
   constructor(options?: ClientOptions);
-  /** Runs `work` under the lock, and returns its result. Throws the code "lost" if the lock was lost meanwhile. */
+  /**
+   * Runs `work` under the lock, and returns its result. Throws the code "lost" if the lock was lost meanwhile.
+   * If the result is an array, the lock is kept until all promises in it have settled, and a rejection is thrown.
+   */
   withLock<T>(names: Names, work: (lock: Lock) => T, options?: LockOptions): Promise<Awaited<T>>;
   /** Returns a handle, which belongs to no task. */
   lock(names: Names, options?: LockOptions): Promise<Lock>;

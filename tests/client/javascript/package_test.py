@@ -62,6 +62,34 @@ class Package(SharedClusterTest):
         self.assertRegex(self.node("guide.mjs"), r"^(page \d with token \d+\n){2}locked with token \d+\nthe leader is host-a:8080\n$")
         self.assertEqual(self.leader.holders("prices"), [])
 
+    def test_the_promises_of_a_returned_array_are_part_of_the_work(self):
+        self.run_program("""
+            for (const form of ["withLock", "elect"]) {
+              const seen = [], step = (lock) => new Promise((done) => setTimeout(() => done(seen.push(lock.held())), 200));
+              const query = {then: () => assert.fail("a lazy query would run twice")};
+              const result = await client[form](name, (lock) => [step(lock), query]);
+              assert(result[0] instanceof Promise && result[1] === query);
+              await assert.rejects(client[form](name, (lock) => [Promise.reject(new Error("first")), step(lock)]), /first/);
+              assert.deepEqual(seen, [true, true]);
+            }""")
+
+    def test_a_wrong_clock_costs_only_a_retry(self):
+        self.run_program("""
+            const {now} = Date, send = fetch, refusals = [];
+            let isHidden = false;
+            globalThis.fetch = async (...words) => {
+              const response = await send(...words);
+              if (response.status === 408) refusals.push(words[0]);
+              return isHidden ? new Response(response.body, {status: response.status}) : response;
+            };
+            Date.now = () => now() - 3_600_000;
+            for (let i = 0; i < 5; i++) await client.withLock(name, () => {});
+            assert.equal(refusals.length, 1);
+            isHidden = true; // A proxy removes the node's time.
+            Date.now = () => 0;
+            await client.withLock(name, () => {});
+            assert.equal(refusals.length, 2);""")
+
     def test_once_repeats_an_unanswered_probe_unless_its_wait_is_over(self) -> None:
         self.run_program("""
             const tryLock = client.tryLock.bind(client), options = {period: "p", keepMs: 600_000};
