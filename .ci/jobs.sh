@@ -4,7 +4,7 @@ release_jobs=(simulation asan tsan faults languages upgrades)
 packaging_jobs=(installs newest versions debian12 debian13 debian downloads systemd kubernetes browser workflow)
 other_jobs=(measurements)
 parts=([simulation]='seeds slow_tests coverage mutants instructions' [asan]='asan_tests fuzz'
-  [faults]='random_faults bank overload' [languages]='go java http python fencing')
+  [faults]='random_faults bank overload' [languages]='ends go java http python fencing')
 
 # build PRESET [TARGET...]
 build() {
@@ -139,6 +139,13 @@ job_overload() {
   unshare --net tests/bench/failover/handshakes.py build/release/bin
   LOCKD_CROWD=10000 build/release/bin/operations_test --gtest_filter='SecureCrowd.WithStandbys*'
   tests/bench/languages/overload.py build/release/bin
+}
+
+# The whole table of how a hold ends, and its sample with TLS behind HAProxy.
+job_ends() {
+  build_adapters
+  table_of_ends all
+  table_of_ends sample --balancer
 }
 
 # These three run the whole conformance suite.

@@ -2,11 +2,11 @@
 # The stages of the default job. Those after `build` use what it has built.
 source tests/conformance/adapters/lib.sh
 
-stages=(packages run test build costs e2e unit http fencing site go java languages credentials names once faults
+stages=(packages run test build costs e2e unit http fencing site go java languages credentials names once ends faults
   lint model simulation)
 # A stage starts after the one before it, unless this table names others. So three rows of stages that mostly wait run side
 # by side, and those that only compute use the time that they leave. Stages on the command line run one by one.
-after=([http]=costs [go]=costs [faults]='e2e site once' [lint]=packages [simulation]='build model')
+after=([http]=costs [go]=costs [faults]='e2e site ends' [lint]=packages [simulation]='build model')
 
 # The default job leaves these tests to the jobs `simulation`, `installs` and `measurements`.
 slow_searches='^(oracle|history|sim|long_time|programs|enumeration)_test/.*Slow|^sim_mutants/'
@@ -57,7 +57,7 @@ stage_costs() {
   PYTHONPATH=$root/tests/conformance python_test tests/costs/blocking_budgets.py
 }
 
-# The next five stages use the adapters and replicas that the stages go and java have built.
+# The next six stages use the adapters and replicas that the stages go and java have built.
 
 # Clients of all languages share one counter.
 stage_languages() { test_with_adapters tests/conformance/counter_test.py; }
@@ -73,6 +73,9 @@ stage_once() {
   local name
   for name in results periods schedulers year; do python_test "tests/once/${name}_test.py"; done
 }
+
+# A sample of the table of how a hold ends, in all interfaces.
+stage_ends() { table_of_ends sample; }
 
 # Clients of all languages, lease files and HTTP leases keep their locks under random faults.
 random_faults() {

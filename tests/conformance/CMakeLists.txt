@@ -25,6 +25,7 @@ set_tests_properties(conformance/clients PROPERTIES PROCESSORS 2)
 set_tests_properties(conformance/clients conformance/cpp_acquire PROPERTIES LABELS e2e-slow TIMEOUT 600
   ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
 
+lockd_python_test(end_table hygiene)
 lockd_python_test(broken_adapters e2e-slow)
 lockd_python_test(random_faults e2e-slow NEEDS namespaces ip nft haproxy setpriv /dev/net/tun USES clock_shim disk_shim)
 lockd_python_test(certificate_life_cycle e2e-slow USES conformance_cpp_blocking lockbench)

@@ -76,15 +76,15 @@ class BrokenAdaptersTest(unittest.TestCase):
         self.assertIn("exclusion_exclusive [local]: FAILED: overlap", done.stdout)
 
     def test_scenarios_that_do_not_apply_are_listed(self) -> None:
-        done = run_suite("lockctl=adapters/lockctl.py", "--partial=lockctl", "--scenario=paused_holder")
+        done = run_suite("lockctl=adapters/lockctl.py", "--partial=lockctl", "--scenario=jeopardy_passes")
         self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertEqual(done.stdout, "paused_holder [lockctl]: not applicable: lacks pause\n"
+        self.assertEqual(done.stdout, "jeopardy_passes [lockctl]: not applicable: lacks recovery\n"
                                       "0 passed, 0 failed, 0 inconclusive, 1 not applicable\n")
 
     def test_a_library_must_support_everything(self) -> None:
         done = run_suite("library=adapters/lockctl.py")
         self.assertEqual(done.returncode, 1)
-        self.assertIn("library lacks ownership, pause, recovery;", done.stderr)
+        self.assertIn("library lacks ownership, recovery;", done.stderr)
 
     def test_a_wrong_greeting_is_reported(self) -> None:
         done = run_suite("echo=echo ready teleport")

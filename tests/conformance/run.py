@@ -24,6 +24,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--partial", action="append", default=[], metavar="NAME",
                         help="allow this adapter to declare unsupported features")
     parser.add_argument("--http-proxy", choices=["nginx", "haproxy"], help="put this proxy between HTTP adapters and the nodes")
+    parser.add_argument("--table", choices=["all", "sample"], help="run the cells of the table of ends instead of the scenarios")
+    parser.add_argument("--balancer", action="store_true", help="with --table, use TLS and HAProxy in TCP mode")
     parser.add_argument("--verbose", action="store_true", help="also list the scenarios that passed")
     return parse_with_adapters(parser)
 
@@ -57,16 +59,22 @@ def main() -> int:
     from runner.adapter import OPTIONAL_FEATURES
     from runner.suite import Job, Status, Suite
     from runner.verdicts import Violation
-    from scenarios import SCENARIOS
+    from scenarios import SCENARIOS, ends
 
     api_ports.http_proxy = arguments.http_proxy or ""
+    scenarios, names = SCENARIOS, list(arguments.commands)
+    rivals = names
+    if arguments.table:
+        scenarios = ends.scenarios(arguments.table == "sample", arguments.balancer)
+        rivals = ["next holder"]
+        arguments.commands["next holder"] = [sys.executable, str(ROOT / "tests/conformance/adapters/python_blocking.py")]
+        arguments.partial = names
     patterns = arguments.scenario or ["*"]
     for pattern in patterns:
-        if not fnmatch.filter(SCENARIOS, pattern):
-            print(f"no scenario matches {pattern!r}; the scenarios are: {', '.join(SCENARIOS)}", file=sys.stderr)
+        if not fnmatch.filter(scenarios, pattern):
+            print(f"no scenario matches {pattern!r}; the scenarios are: {', '.join(scenarios)}", file=sys.stderr)
             return 2
-    names = list(arguments.commands)
-    jobs = [Job(scenario, names, names) for scenario in SCENARIOS.values()
+    jobs = [Job(scenario, names, rivals) for scenario in scenarios.values()
             if any(fnmatch.fnmatch(scenario.name, pattern) for pattern in patterns)]
 
     signal.signal(signal.SIGTERM, signal.default_int_handler)
@@ -78,7 +86,7 @@ def main() -> int:
                 print(f"{name} lacks {', '.join(sorted(lacks))}; the adapter of a library must support "
                       f"everything. For other adapters, pass --partial {name}", file=sys.stderr)
                 return 1
-        results = suite.run(jobs)
+        results = suite.run(jobs, ends.START_INTERVAL) if arguments.table else suite.run(jobs)
     except (OSError, Violation) as error:
         print(f"cannot run the suite: {error}", file=sys.stderr)
         return 1
@@ -89,9 +97,13 @@ def main() -> int:
         if tail := suite.adapters[name].log_tail():
             print(f"the log of {name} ends with:{tail}", file=sys.stderr)
     for result in sorted(results, key=lambda result: result.status is Status.FAILED):
-        if arguments.verbose or result.status is not Status.PASSED:
+        is_skipped_cell = arguments.table and result.status is Status.NOT_APPLICABLE
+        if arguments.verbose or not (result.status is Status.PASSED or is_skipped_cell):
             print(result)
     counts = Counter(result.status for result in results)
+    if arguments.table:
+        skipped = counts[Status.NOT_APPLICABLE]
+        print(f"ran {len(results) - skipped} cells, and skipped {skipped} that their interfaces do not offer")
     print(", ".join(f"{counts[status]} {status.value.lower()}" for status in Status))
     return 1 if counts[Status.FAILED] or counts[Status.INCONCLUSIVE] else 0
 

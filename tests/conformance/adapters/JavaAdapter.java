@@ -8,26 +8,41 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
+import java.util.logging.Logger;
 import java.util.stream.Stream;
+import lockd.FencedLock;
 import lockd.Hold;
 import lockd.LockLostException;
 import lockd.LockRequest;
 import lockd.LockdClient;
 import lockd.LockdException;
+import lockd.Once;
 
 /**
  * The adapter for the Java client. Each request is a thread with a try-with-resources block. Interruption cancels it.
  */
 public final class JavaAdapter {
+  private static final Logger LOG = Logger.getLogger("lockd");
+
   private JavaAdapter() {}
 
   public static void main(String[] arguments) throws IOException {
     Map<String, LockdClient> clients = new HashMap<>();
     Map<String, Request> requests = new HashMap<>();
     BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-    emit("ready");
+    // A slow log shows whether the client waits for its warnings before the program can exit.
+    LOG.setFilter(record -> {
+      LockSupport.parkNanos(200_000_000);
+      return true;
+    });
+    emit("ready", "term-options");
     for (String line = in.readLine(); line != null; line = in.readLine()) {
       String[] fields = line.split(" ");
       String id = fields[1];
@@ -94,6 +109,7 @@ public final class JavaAdapter {
     private final String wait;
     private final Map<String, String> options;
     private int terms;
+    private boolean isInterruptedInWork;
 
     Request(String id, LockdClient client, String names, String mode, String wait, Map<String, String> options) {
       this.id = id;
@@ -109,7 +125,9 @@ public final class JavaAdapter {
     @Override
     public void run() {
       try {
-        if (options.containsKey("next-term")) {
+        if (options.containsKey("form")) {
+          emit("released", id, runForm() ? "ok" : "lost");
+        } else if (options.containsKey("next-term")) {
           client.election(names).run("", term -> {
             LockLostException loss = (terms++ == 0 ? this : second).guard(term);
             if (loss != null) throw new IllegalStateException(loss);
@@ -136,29 +154,102 @@ public final class JavaAdapter {
           default -> "error";
         }, e.getMessage());
       }
+      if (options.containsKey("exit")) System.exit(0);
+    }
+
+    /** Returns false if the form has reported a loss. */
+    private boolean runForm() throws InterruptedException, TimeoutException {
+      Duration limit = wait.equals("-") ? Duration.ofHours(1) : millis(wait);
+      try {
+        switch (options.get("form")) {
+          case "once" -> client.once(request(), Once.period("1", Duration.ofHours(1)).withWait(limit), (hold, key) -> {
+            work(hold);
+            end();
+          });
+          case "election" -> client.election(names).run("", term -> {
+            work(term);
+            end();
+            if (!term.isHeld()) interruptWork(); // Otherwise it would campaign again.
+          });
+          case "future" -> client.supplyLocked(request(), limit, Runnable::run, hold -> {
+            emit("granted", id, Long.toString(hold.token()));
+            return new CompletableFuture<>();
+          }).get();
+          case "mutex" -> runWithMutex(client.getLock(names), limit);
+          default -> {
+            try (Hold hold = acquire()) {
+              work(hold);
+              end();
+            }
+          }
+        }
+        return true;
+      } catch (LockLostException e) {
+        return false;
+      } catch (ExecutionException | ArithmeticException e) {
+        return true;
+      } catch (InterruptedException e) {
+        if (!isInterruptedInWork) throw e;
+        return options.containsKey("end");
+      }
+    }
+
+    private void runWithMutex(FencedLock mutex, Duration limit) throws InterruptedException, TimeoutException {
+      if (!mutex.tryLock(limit.toMillis(), TimeUnit.MILLISECONDS)) throw new TimeoutException("the mutex is busy");
+      try {
+        emit("granted", id, Long.toString(mutex.getFence()));
+        mutex.onLost(() -> emit("lost", id));
+        answerChecks(mutex::isLockedByCurrentThread);
+        end();
+      } finally {
+        mutex.unlock();
+      }
+    }
+
+    /** Ends the work as the option {@code end} asks. */
+    private void end() throws InterruptedException {
+      if ("interrupt".equals(options.get("end"))) interruptWork();
+      if (options.containsKey("end")) throw new ArithmeticException("the work has failed");
+    }
+
+    private void interruptWork() throws InterruptedException {
+      isInterruptedInWork = true;
+      throw new InterruptedException();
     }
 
     private Hold acquire() throws InterruptedException, TimeoutException {
-      LockRequest request = Arrays.stream(names.split(",")).map(name -> switch (mode[0]) {
+      return wait.equals("-") ? client.acquire(request()) : client.acquire(request(), millis(wait));
+    }
+
+    private LockRequest request() {
+      return Arrays.stream(names.split(",")).map(name -> switch (mode[0]) {
         case "shared" -> LockRequest.shared(name);
         case "update" -> LockRequest.update(name);
         case "permits" -> LockRequest.permits(name, Integer.parseInt(mode[1]), Integer.parseInt(mode[2]));
         default -> LockRequest.exclusive(name);
       }).reduce(LockRequest::and).orElseThrow().withMaxHold(millis(options.get("max-hold")))
           .withAtLeast(millis(options.get("at-least"))).withLockDelay(millis(options.get("lock-delay")));
-      return wait.equals("-") ? client.acquire(request) : client.acquire(request, millis(wait));
     }
 
-    /** The code under the lock. Returns the loss, or null. */
+    /** The code under the lock. */
+    private void work(Hold hold) {
+      emit("granted", id, Long.toString(hold.token()));
+      hold.onJeopardy(() -> {
+        if (hold.isHeld()) emit("jeopardy", id); // A loss runs the callback too, which is no warning.
+      });
+      hold.onLost(() -> emit("lost", id));
+      if (options.containsKey("nested")) second.run();
+      answerChecks(hold::isHeld);
+    }
+
+    private void answerChecks(BooleanSupplier isHeld) {
+      while (nextCommand().equals("check")) emit("checked", id, isHeld.getAsBoolean() ? "held" : "lost");
+    }
+
+    /** Returns the loss, or null. */
     private LockLostException guard(Hold hold) {
       try (hold) {
-        emit("granted", id, Long.toString(hold.token()));
-        hold.onJeopardy(() -> {
-          if (hold.isHeld()) emit("jeopardy", id); // A loss runs the callback too, which is no warning.
-        });
-        hold.onLost(() -> emit("lost", id));
-        if (options.containsKey("nested")) second.run();
-        while (nextCommand().equals("check")) emit("checked", id, hold.isHeld() ? "held" : "lost");
+        work(hold);
       } catch (LockLostException e) {
         emit("released", id, "lost");
         return e;

@@ -1,7 +1,7 @@
 // The conformance adapter for the C++ client. Each request is a thread, which takes its lock in the
 // way that the argument selects:
 //
-//   (none)    a mutex made from a BlockingClient; lock options need a session instead
+//   (none)    a mutex made from a BlockingClient; lock options and form=guard need a session instead
 //   acquire   BlockingClient::Acquire
 //   async     Client::Acquire, on an io_context with two threads
 //
@@ -10,6 +10,7 @@
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/cancellation_signal.hpp>
+#include <boost/asio/co_spawn.hpp>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -19,12 +20,14 @@
 #include <cstdint>
 #include <cstdlib>
 #include <deque>
+#include <exception>
 #include <future>
 #include <iostream>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <stdexcept>
 #include <stop_token>
 #include <string>
 #include <system_error>
@@ -33,10 +36,12 @@
 #include <variant>
 #include <vector>
 
+#include <lockd/async_election.h>
 #include <lockd/blocking_client.h>
 #include <lockd/leader_election.h>
 #include <lockd/lockable.h>
 #include <lockd/multi_lock.h>
+#include <lockd/run_once.h>
 #include <lockd/state_callback.h>
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -63,6 +68,13 @@ void Emit(std::string line) {
   std::replace(line.begin(), line.end(), '\n', ' ');
   const std::scoped_lock guard(output_mutex);
   std::cout << line << '\n' << std::flush;
+}
+
+// Only one thread may call exit().
+[[noreturn]] void Exit() {
+  static auto* const mutex = new std::mutex;
+  mutex->lock();
+  std::exit(0);
 }
 
 uint32_t ParseNumber(const std::string& field) {
@@ -128,7 +140,11 @@ const char* ReasonOf(const absl::Status& status) {
 // One attempt to lock, and the guarded code.
 class Request {
  public:
-  Request(std::string id, milliseconds wait) : id_(std::move(id)), wait_(wait) {}
+  Request(std::string id, milliseconds wait, const Fields& fields)
+      : id_(std::move(id)),
+        wait_(wait),
+        fails_(!FindOption(fields, "end").empty()),
+        exits_(!FindOption(fields, "exit").empty()) {}
 
   void Cancel() { stop_.request_stop(); }
 
@@ -145,7 +161,7 @@ class Request {
     try {
       if (!Lock(mutex, stop_.get_token())) return Fail(LastLockError());
     } catch (const std::system_error& error) {
-      return Emit(absl::StrCat("failed ", id_, " ", ReasonOf(error.code()), " ", error.what()));
+      return Finish(absl::StrCat("failed ", id_, " ", ReasonOf(error.code()), " ", error.what()));
     }
     const auto guarded = [&] {
       Emit(absl::StrCat("granted ", id_, " ", mutex.token().value()));
@@ -162,9 +178,63 @@ class Request {
 
   void RunInSession(const absl::StatusOr<BlockingSession>& session, const LockRequest& request) {
     if (!session.ok()) return Fail(session.status());
-    const AcquireResult result = session->Acquire(request, stop_.get_token());
-    if (!result) return Fail(result.ToStatus());
-    RunWithHold(result.lock);
+    RunWithResult(session->Acquire(request, stop_.get_token()));
+  }
+
+  void RunJob(BlockingClient& client, const LockRequest& request) {
+    const PeriodOptions options{.period = "1",
+                                .keep = std::chrono::hours(1),
+                                .wait = wait_,
+                                .max_hold = request.options.max_hold,
+                                .lock_delay = request.options.lock_delay};
+    const auto job = [this](const DistributedLock& lock, const std::string&) {
+      WorkUnder(lock);
+      return !fails_;
+    };
+    const PeriodResult result =
+        RunOncePerPeriod(client, request.claims[0].name, options, job, stop_.get_token());
+    if (was_held_.has_value()) return EmitReleased(result.status != PeriodStatus::kUnmarked);
+    Fail(stop_.stop_requested() ? absl::CancelledError(result.message)
+         : result.status == PeriodStatus::kRunsElsewhere
+             ? absl::DeadlineExceededError(result.message)
+             : absl::UnavailableError(result.message));
+  }
+
+  void RunTerm(BlockingClient& client, const std::string& name) {
+    const auto step = [this](const DistributedLock& lead, const std::stop_token&) {
+      Lead(lead);
+      return false;
+    };
+    try {
+      EndTerm(LeaderElection(client, name, {}).Run(milliseconds(0), step, stop_.get_token()));
+    } catch (const std::runtime_error& error) {
+      EndTerm(absl::InternalError(error.what()));
+    }
+  }
+
+  // The task blocks, so it runs in the request's own thread.
+  void RunTerm(Client& client, const std::string& name) {
+    namespace asio = boost::asio;
+    asio::io_context context;
+    asio::cancellation_signal cancel;
+    const auto stop = [&] {
+      asio::post(context, [&] { cancel.emit(asio::cancellation_type::terminal); });
+    };
+    const LeaderTask task = [this](const DistributedLock& lead) -> asio::awaitable<void> {
+      co_return Lead(lead);
+    };
+    absl::Status ended;
+    const auto done = [&](const std::exception_ptr&, absl::Status status) {
+      ended = std::move(status);
+    };
+    const ElectionOptions options{.on_retry = [&](const absl::Status&) {
+      if (was_held_.has_value()) stop();
+    }};
+    asio::co_spawn(context, RunElection(client, name, options, task),
+                   asio::bind_cancellation_slot(cancel.slot(), done));
+    const std::stop_callback when_stopped(stop_.get_token(), stop);
+    context.run();
+    EndTerm(ended);
   }
 
   void RunWithAcquire(BlockingClient& client, const LockRequest& request) {
@@ -192,18 +262,37 @@ class Request {
 
   // Returns whether the hold has lasted. The caller releases it.
   bool RunWithHold(const DistributedLock& lock) {
-    Emit(absl::StrCat("granted ", id_, " ", lock.token().value()));
-    const bool was_held = Work(lock, lock);
+    const bool was_held = WorkUnder(lock);
     EmitReleased(was_held);
     return was_held;
   }
 
   void Fail(const absl::Status& status) const {
-    Emit(absl::StrCat("failed ", id_, " ", ReasonOf(status), " ", status.message()));
+    Finish(absl::StrCat("failed ", id_, " ", ReasonOf(status), " ", status.message()));
   }
 
  private:
-  void RunWithResult(const AcquireResult& result) {
+  bool WorkUnder(const DistributedLock& lock) {
+    Emit(absl::StrCat("granted ", id_, " ", lock.token().value()));
+    return was_held_.emplace(Work(lock, lock));
+  }
+
+  void Lead(const DistributedLock& lead) {
+    WorkUnder(lead);
+    if (fails_) throw std::runtime_error("the work has failed");
+  }
+
+  void EndTerm(const absl::Status& ended) const {
+    if (was_held_.has_value()) return EmitReleased(*was_held_);
+    Fail(ended.ok() ? absl::CancelledError("the election was stopped") : ended);
+  }
+
+  void Finish(std::string line) const {
+    Emit(std::move(line));
+    if (exits_) Exit();
+  }
+
+  void RunWithResult(AcquireResult result) {
     if (!result) return Fail(result.ToStatus());
     Emit(absl::StrCat("granted ", id_, " ", result.lock.token().value()));
     {
@@ -213,7 +302,9 @@ class Request {
       });
       while (NextVerb() == "check") Emit("checked " + id_ + (result.lock ? " held" : " lost"));
     }
-    EmitReleased(result.lock.held());
+    const bool was_held = result.lock.held();
+    result.lock = {};
+    EmitReleased(was_held);
   }
 
   template <typename Holder>
@@ -224,7 +315,9 @@ class Request {
     return holder.held();
   }
 
-  void EmitReleased(bool was_held) const { Emit("released " + id_ + (was_held ? " ok" : " lost")); }
+  void EmitReleased(bool was_held) const {
+    Finish("released " + id_ + (was_held ? " ok" : " lost"));
+  }
 
   template <typename Mutex>
   bool Lock(Mutex& mutex, const std::stop_token& stop) const {
@@ -246,6 +339,9 @@ class Request {
 
   const std::string id_;
   const milliseconds wait_;
+  const bool fails_;
+  const bool exits_;
+  std::optional<bool> was_held_;  // at the end of WorkUnder
   std::mutex verbs_mutex_;
   std::condition_variable has_verb_;
   std::deque<std::string> verbs_;
@@ -286,7 +382,7 @@ class OpenClient {
     const milliseconds wait =
         fields[5] == "-" ? kWaitWithoutLimit : milliseconds(ParseNumber(fields[5]));
     const auto add = [&](const std::string& id) {
-      return id.empty() ? nullptr : (*by_id)[id] = &requests_.emplace_back(id, wait);
+      return id.empty() ? nullptr : (*by_id)[id] = &requests_.emplace_back(id, wait, fields);
     };
     Request* const request = add(fields[1]);
     const AcquireOptions options{.wait = wait,
@@ -295,13 +391,21 @@ class OpenClient {
                                  .lock_delay = FindDuration(fields, "lock-delay")};
     const LockRequest wanted{.claims = ParseClaims(absl::StrSplit(fields[3], ','), fields[4]),
                              .options = options};
-    if (way_ == Way::kAsync) {
+    const std::string form = FindOption(fields, "form");
+    if (form == "once") {
+      Spawn([=, this] { request->RunJob(*client_, wanted); });
+    } else if (form == "election" && way_ == Way::kAsync) {
+      Spawn([=, this] { request->RunTerm(*async_client_, fields[3]); });
+    } else if (form == "election") {
+      Spawn([=, this] { request->RunTerm(*client_, fields[3]); });
+    } else if (way_ == Way::kAsync) {
       Spawn([=, this] { request->RunWithAcquire(*async_client_, wanted); });
     } else if (way_ == Way::kAcquire) {
       Spawn([=, this] { request->RunWithAcquire(*client_, wanted); });
     } else if (Request* const next_term = add(FindOption(fields, "next-term"))) {
       Spawn([=, this] { Campaign(fields[3], request, next_term); });
-    } else if ((options.max_hold + options.at_least + options.lock_delay).count() != 0) {
+    } else if (form == "guard" ||
+               (options.max_hold + options.at_least + options.lock_delay).count() != 0) {
       Spawn([=, this] { request->RunInSession(client_->OpenSession(session_options_), wanted); });
     } else {
       AnyMutex* const mutex = &FindMutex(fields[3], fields[4]);
@@ -364,9 +468,10 @@ class OpenClient {
   std::cin.tie(nullptr);                     // Reading must not flush the output of other threads.
   // These holds belong to no thread, and an asynchronous release may not be sent before an exit.
   // An idle Client does nothing in the background, so that io_context::run can return.
-  Emit(way == Way::kMutex     ? "ready"
-       : way == Way::kAcquire ? "ready election ownership"
-                              : "ready background election exit ownership");
+  Emit(absl::StrCat("ready early-close future term-options ",
+                    way == Way::kMutex     ? "once term"
+                    : way == Way::kAcquire ? "election mutex ownership"
+                                           : "background election exit mutex once ownership"));
   [[maybe_unused]] const auto work = boost::asio::make_work_guard(AsyncContext());
   for (int i = 0; i < 2 && way == Way::kAsync; ++i)
     std::thread([] { AsyncContext().run(); }).detach();
@@ -380,7 +485,7 @@ class OpenClient {
     } else if (verb == "acquire" && fields.size() >= 7) {
       clients.at(fields[2])->Start(fields, &requests);
     } else if (verb == "exit") {
-      std::exit(0);
+      Exit();
     } else if (verb == "cancel") {
       requests.at(id)->Cancel();
     } else if (verb == "check" || verb == "release") {

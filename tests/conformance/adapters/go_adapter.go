@@ -17,6 +17,7 @@ import (
 )
 
 var output = log.New(os.Stdout, "", 0)
+var errWork = errors.New("the work has failed")
 
 type request struct {
 	id         string
@@ -31,7 +32,7 @@ type request struct {
 
 func main() {
 	clients, requests := map[string]*lockd.Client{}, map[string]*request{}
-	output.Println("ready")
+	output.Println("ready future mutex term-options")
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		fields := strings.Fields(lines.Text())
 		for i, field := range fields {
@@ -92,14 +93,25 @@ func number(text string) int {
 
 func milliseconds(text string) time.Duration { return time.Duration(number(text)) * time.Millisecond }
 
+// logSlowly shows whether the client waits for its warnings before the program can exit.
+func logSlowly(format string, args ...any) {
+	time.Sleep(200 * time.Millisecond)
+	log.Printf(format, args...)
+}
+
 func open(id string, f []string) *lockd.Client {
 	client, err := lockd.New(lockd.Config{Owner: id, Endpoints: strings.Split(f[0], ","), TTL: milliseconds(f[1]),
 		Timeout: milliseconds(f[2]), CAFile: f[3], CertFile: f[4], KeyFile: f[5], TokenFile: f[6],
-		Grace: milliseconds(parseOptions(f[7:])["grace"])})
+		Grace: milliseconds(parseOptions(f[7:])["grace"]), Logf: logSlowly})
 	if err != nil {
 		log.Fatal(err)
 	}
 	return client
+}
+
+func (r *request) times() []lockd.Option {
+	return []lockd.Option{lockd.MaxHold(milliseconds(r.options["max-hold"])),
+		lockd.AtLeast(milliseconds(r.options["at-least"])), lockd.LockDelay(milliseconds(r.options["lock-delay"]))}
 }
 
 func (r *request) acquire(ctx context.Context) (*lockd.Lock, error) {
@@ -108,8 +120,7 @@ func (r *request) acquire(ctx context.Context) (*lockd.Lock, error) {
 	if words[0] == "permits" {
 		mode = lockd.Permits(number(words[1]), number(words[2]))
 	}
-	options := []lockd.Option{mode, lockd.Also(mode, names[1:]...), lockd.MaxHold(milliseconds(r.options["max-hold"])),
-		lockd.AtLeast(milliseconds(r.options["at-least"])), lockd.LockDelay(milliseconds(r.options["lock-delay"]))}
+	options := append(r.times(), mode, lockd.Also(mode, names[1:]...))
 	if wait == "0" {
 		return client.TryLock(ctx, names[0], options...)
 	}
@@ -144,7 +155,12 @@ func (r *request) fail(err error) {
 }
 
 func (r *request) run(ctx context.Context) {
-	if r.options["next-term"] != "" {
+	if r.options["exit"] != "" {
+		defer os.Exit(0)
+	}
+	if r.options["form"] != "" {
+		r.runForm(ctx)
+	} else if r.options["next-term"] != "" {
 		r.campaign(ctx)
 	} else if lock, err := r.acquire(ctx); err != nil {
 		r.fail(err)
@@ -153,6 +169,45 @@ func (r *request) run(ctx context.Context) {
 		r.second.run(lockd.Detach(lock.Context()))
 	} else {
 		r.guard(lock)
+	}
+}
+
+func (r *request) runForm(ctx context.Context) {
+	if r.wait != "" {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, milliseconds(r.wait))
+		defer cancel()
+	}
+	var held *lockd.Lock
+	work := func(_ context.Context, lock *lockd.Lock) error {
+		held = lock
+		r.work(lock)
+		if r.options["end"] == "interrupt" || r.options["form"] == "election" {
+			r.cancel()
+		}
+		if r.options["end"] != "" {
+			return errWork
+		}
+		return nil
+	}
+	var err error
+	switch name := r.names[0]; r.options["form"] {
+	case "once":
+		job := func(ctx context.Context, lock *lockd.Lock, _ string) error { return work(ctx, lock) }
+		_, err = r.client.Once(ctx, name, lockd.Period{Key: "1", Keep: time.Hour}, job, r.times()...)
+	case "election":
+		if err = r.client.Election(name).Run(ctx, "", work); held != nil {
+			err = held.Err()
+		}
+	default:
+		err = r.client.Do(ctx, name, work, r.times()...)
+	}
+	if held == nil {
+		r.fail(err)
+	} else if errors.Is(err, lockd.ErrLost) {
+		output.Println("released", r.id, "lost")
+	} else {
+		output.Println("released", r.id, "ok")
 	}
 }
 
@@ -168,8 +223,16 @@ func (r *request) campaign(ctx context.Context) {
 	}
 }
 
-// guard is the code under the lock. It returns the result of Unlock.
+// guard returns the result of Unlock.
 func (r *request) guard(lock *lockd.Lock) error {
+	r.work(lock)
+	err := lock.Unlock()
+	output.Println("released", r.id, choose(err, "ok"))
+	return err
+}
+
+// work is the code under the lock.
+func (r *request) work(lock *lockd.Lock) {
 	output.Println("granted", r.id, lock.Token())
 	if r.options["nested"] != "" {
 		r.second.run(lock.Context())
@@ -186,9 +249,7 @@ func (r *request) guard(lock *lockd.Lock) error {
 			output.Println("lost", r.id)
 		case command := <-r.commands:
 			if command == "release" {
-				err := lock.Unlock()
-				output.Println("released", r.id, choose(err, "ok"))
-				return err
+				return
 			}
 			output.Println("checked", r.id, choose(lock.Context().Err(), "held"))
 		}

@@ -20,6 +20,7 @@ const REASONS = {
 const clients = new Map();
 /** @type {Map<string, Request>} */
 const requests = new Map();
+const WORK_FAILED = new Error("the work has failed");
 
 /** @param {...string} fields */
 function emit(...fields) {
@@ -67,21 +68,30 @@ async function acquire([id, owner, names, kind, wait, , ...rest]) {
   try {
     const client = /** @type {lockd.Client} */ (clients.get(owner));
     if (more["next-term"]) return await campaign(client, names, [id, more["next-term"]]);
-    await client.withLock(names.split(","), async (lock) => {
+    const work = async (/** @type {lockd.Lock} */ lock) => {
       const released = holdUntilRelease(id, lock);
       if (more.nested) await acquire([more.nested, owner, names, kind, wait]);
       if (more["hand-on"]) detach(() => acquire([more["hand-on"], owner, names, kind, wait]));
       await released;
-    }, options);
+      if (more.end) throw WORK_FAILED;
+      if (more.form === "election") cancel.abort(lock.signal.reason);
+    };
+    const common = {maxHoldMs, lockDelayMs, signal: cancel.signal};
+    if (more.form === "once") await client.once(names, work, {...common, period: "1", keepMs: 3_600_000, waitMs: options.waitMs});
+    else if (more.form === "election") await client.elect(names, work, common);
+    else if (more.form === "future") await client.withLock(names, (lock) => [work(lock)], options);
+    else await client.withLock(names.split(","), work, options);
     emit("released", id, "ok");
   } catch (/** @type {any} */ error) {
-    if (requests.get(id)?.release && error.code === "lost") emit("released", id, "lost");
+    if (error === WORK_FAILED) emit("released", id, "ok");
+    else if (requests.get(id)?.release && error.code === "lost") emit("released", id, "lost");
     else emit("failed", id, error.name === "AbortError" ? "cancelled" : REASONS[error.code] ?? "error", error.message);
   }
+  if (more.exit) process.exit();
 }
 
 // An HTTP request names no cluster, and a lease has no connection for a grace period.
-emit("ready-http", "cluster-id", "grace");
+emit("ready-http", "cluster-id", "early-close", "grace", "mutex");
 for await (const line of createInterface({input: process.stdin})) {
   const [verb, ...fields] = line.split(" ");
   if (verb === "exit") break;

@@ -3,7 +3,7 @@
 
 The adapter for leases, which their holder renews itself: with `lockctl renew` as in docs/lockctl.md, or by the rules for
 a safe caller in docs/http.md. Like curl or an HTTP library, it remembers no addresses. It supports only what
-random_faults.py needs: one name, and a wait that ends with a grant.
+random_faults.py and the table of ends need, and only one name.
 """
 import asyncio
 import contextlib
@@ -11,6 +11,7 @@ import functools
 import json
 import os
 import secrets
+import signal
 import ssl
 import sys
 import time
@@ -22,12 +23,19 @@ from typing import Any
 from line_protocol import Acquire, Command, Open, emit, read_commands
 
 _DEFAULT_TTL_MS = 10_000
+_USABLE = 0.9  # the part of a lease on which its holder relies
 _RENEWAL_INTERVAL = 2.5  # seconds; a quarter of the default TTL
-_LOST, _UNAVAILABLE = 122, 123
+_LOST, _UNAVAILABLE, _BUSY = 122, 123, 124
+_REASONS = {_UNAVAILABLE: "unavailable", _BUSY: "timeout", 409: "timeout"}
 
 
 class Refused(Exception):
-    """A call has failed in a way that its caller would not retry."""
+    """A call has failed in a way that its caller would not retry. The arguments are its status and a message."""
+
+
+def _times(request: Acquire) -> dict[str, int]:
+    times = {"max_hold": request.max_hold_ms, "at_least": request.at_least_ms, "lock_delay": request.lock_delay_ms}
+    return {name: time_ms for name, time_ms in times.items() if time_ms}
 
 
 class LeaseFile:
@@ -36,20 +44,20 @@ class LeaseFile:
                         "key": client.key, "lease-file": folder / request.id}
         self._request = [*request.names, f"--owner={client.id}", *[f"--ttl={client.ttl_ms}ms"] * bool(client.ttl_ms)]
         self._request += [f"--wait={request.wait_ms}ms"] * bool(request.wait_ms)
+        self._request += [f"--{name.replace('_', '-')}={time_ms}ms" for name, time_ms in _times(request).items()]
         self._request += [f"--permits={request.permits}", f"--of={request.of}"] if request.of else [f"--mode={request.mode}"]
 
     async def acquire(self) -> str:
         return (await self._lockctl("acquire", *self._request))[1]
 
     async def renew(self) -> float | None:
-        """Returns the time from which the TTL counts, or None if the lease has ended."""
+        """Returns the holder's deadline, or None if the lease has ended."""
         status = _UNAVAILABLE
         while status == _UNAVAILABLE:  # The previous deadline still applies.
-            started = time.monotonic()
-            status, _ = await self._lockctl("renew", tolerated=(_LOST, _UNAVAILABLE))
-        return None if status else started
+            status, output = await self._lockctl("renew", "--json", tolerated=(_LOST, _UNAVAILABLE))
+        return None if status else time.monotonic() + _USABLE * json.loads(output)["valid_ms"] / 1000
 
-    async def release(self) -> None:
+    async def release(self, is_lost: bool) -> None:
         while (await self._lockctl("release", tolerated=(_LOST, _UNAVAILABLE)))[0] == _UNAVAILABLE:
             await asyncio.sleep(0.5)
 
@@ -61,10 +69,11 @@ class LeaseFile:
             output, errors = await process.communicate()
         except asyncio.CancelledError:
             with contextlib.suppress(ProcessLookupError):
-                process.kill()
+                process.send_signal(signal.SIGTERM if words[0] == "acquire" else signal.SIGKILL)
+            await process.wait()
             raise
         if (status := await process.wait()) not in (0, *tolerated):
-            raise Refused(f"lockctl {words[0]}: status {status}: {errors.decode().strip()}")
+            raise Refused(status, f"lockctl {words[0]}: {errors.decode().strip()}")
         return status, output.decode()
 
 
@@ -88,6 +97,7 @@ class HttpLease:
         self._request: dict[str, Any] = {"name": request.names[0], "owner": client.id, "poll_ms": 2000,
                                          "wait_ms": request.wait_ms or -1}
         self._request.update({"permits": request.permits, "of": request.of} if request.of else {"mode": request.mode})
+        self._request |= {f"{name}_ms": time_ms for name, time_ms in _times(request).items()}
         if client.ttl_ms:
             self._request |= {"ttl_ms": client.ttl_ms, "confirm_within_ms": _DEFAULT_TTL_MS}
 
@@ -96,15 +106,26 @@ class HttpLease:
         while status in (202, 410):
             if status == 410:
                 self._request["secret"] = secrets.token_hex(16)
-            status, self._grant, _ = await self._call("leases", self._request, repeat_after=4)
+            try:
+                status, self._grant, _ = await self._call("leases", self._request, repeat_after=4)
+            except asyncio.CancelledError:
+                await self._withdraw()
+                raise
         return str(self._grant["token"])
 
     async def renew(self) -> float | None:
-        status, _, sent = await self._call("leases/renew", self._grant)
-        return None if status == 410 else sent
+        status, reply, sent = await self._call("leases/renew", self._grant)
+        return None if status == 410 else sent + _USABLE * reply["ttl_ms"] / 1000
 
-    async def release(self) -> None:
-        await self._call("leases/release", self._grant)
+    async def release(self, is_lost: bool) -> None:
+        with contextlib.suppress(*[Refused] * is_lost):  # An older node refuses the member.
+            await self._call("leases/release", self._grant | ({"lost": True} if is_lost else {}))
+
+    async def _withdraw(self) -> None:
+        with contextlib.suppress(Refused):
+            status, grant, _ = await self._call("leases", self._request | {"wait_ms": 1}, repeat_after=4)
+            if status == 201:
+                await self._call("leases/release", grant | {"unused": True})
 
     async def _call(self, path: str, body: dict[str, Any], repeat_after: float = 0.5) -> tuple[int, Any, float]:
         """Tries one endpoint after the other, and keeps the earlier copies open until one has a final response."""
@@ -140,49 +161,57 @@ class HttpLease:
                     closing.pop_all()
                 return status, json.loads(reply), sent
             if status < 500 and status not in (408, 429):
-                raise Refused(f"{path}: status {status}: {reply.decode()}")
+                raise Refused(status, f"{path}: {reply.decode()}")
         await asyncio.sleep(0.25)
         return None
 
 
 class Request:
-    def __init__(self, request_id: str, lease: LeaseFile | HttpLease, ttl_ms: int) -> None:
+    def __init__(self, request_id: str, lease: LeaseFile | HttpLease, tasks: asyncio.TaskGroup) -> None:
         self._id = request_id
         self._lease = lease
-        self._valid_for = 0.9 * (ttl_ms or _DEFAULT_TTL_MS) / 1000
-        self._renewed_at: float | None = None
+        self._deadline: float | None = None  # None after a 410
+        self._renewed_at = 0.0
         self.is_done = asyncio.Event()
+        self.task = tasks.create_task(self._run())
 
     def is_held(self) -> bool:
-        return self._renewed_at is not None and time.monotonic() < self._renewed_at + self._valid_for
+        return self._deadline is not None and time.monotonic() < self._deadline
 
-    async def run(self) -> None:
+    async def _run(self) -> None:
         try:
             while not self.is_held():
                 token = await self._lease.acquire()
-                self._renewed_at = await self._lease.renew()
+                await self._renew()
                 if not self.is_held():
-                    await self._lease.release()
+                    await self._lease.release(is_lost=False)
         except Refused as error:
-            emit("failed", self._id, "error", error)
+            emit("failed", self._id, _REASONS.get(error.args[0], "error"), error)
             return
+        except asyncio.CancelledError:
+            emit("failed", self._id, "cancelled")
+            raise
         emit("granted", self._id, token)
-        renewals = asyncio.create_task(self._renew())
+        renewals = asyncio.create_task(self._keep_renewing())
         await self.is_done.wait()
         renewals.cancel()
-        result = "ok" if self.is_held() else "lost"
-        await self._lease.release()
-        emit("released", self._id, result)
+        is_held = self.is_held()
+        await self._lease.release(is_lost=not is_held and self._deadline is not None)
+        emit("released", self._id, "ok" if is_held else "lost")
 
     async def _renew(self) -> None:
+        self._renewed_at = time.monotonic()
+        self._deadline = await self._lease.renew()
+
+    async def _keep_renewing(self) -> None:
         try:
-            while self._renewed_at is not None:
-                async with asyncio.timeout(self._renewed_at + self._valid_for - time.monotonic()):
+            while self._deadline is not None:
+                async with asyncio.timeout(self._deadline - time.monotonic()):
                     await asyncio.sleep(self._renewed_at + _RENEWAL_INTERVAL - time.monotonic())
-                    self._renewed_at = await self._lease.renew()
+                    await self._renew()
         except (TimeoutError, Refused) as error:
             print(f"{time.strftime('%T')} {self._id}: {error!r}", file=sys.stderr)
-            self._renewed_at = None
+            self._deadline = 0
         emit("lost", self._id)
 
 
@@ -190,7 +219,7 @@ async def serve(uses_http: bool, folder: Path) -> None:
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(1000))  # Stalled look-ups must not form a queue.
     clients: dict[str, Open] = {}
     requests: dict[str, Request] = {}
-    emit("ready-http" if uses_http else "ready", "renewal")
+    emit("ready-http" if uses_http else "ready", "early-close", "log", "mutex", "once", "renewal", "term")
     commands = read_commands()
     async with asyncio.TaskGroup() as tasks:
         while command := await asyncio.to_thread(lambda: next(commands, None)):
@@ -200,8 +229,11 @@ async def serve(uses_http: bool, folder: Path) -> None:
                 case Acquire(names=[_]):
                     client = clients[command.client]
                     lease: LeaseFile | HttpLease = HttpLease(client, command) if uses_http else LeaseFile(client, command, folder)
-                    requests[command.id] = Request(command.id, lease, client.ttl_ms)
-                    tasks.create_task(requests[command.id].run())
+                    requests[command.id] = Request(command.id, lease, tasks)
+                case Command("cancel"):
+                    requests.pop(command.id).task.cancel()
+                case Command("close"):
+                    emit("closed", command.id)
                 case Command("check"):
                     emit("checked", command.id, "held" if requests[command.id].is_held() else "lost")
                 case Command("release"):

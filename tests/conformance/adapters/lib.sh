@@ -22,3 +22,10 @@ test_with_adapters() {
     "c=$adapters/c_ffi.py build/release/lib/liblockd-c.so" python=$adapters/python_blocking.py lockctl=$adapters/lockctl.py \
     "javascript=node $adapters/javascript.mjs" go=build/go/bin/conformance_go java=$adapters/java.sh "${@:2}"
 }
+
+# table_of_ends all|sample [ARGUMENT...]
+table_of_ends() {
+  local adapters=tests/conformance/adapters cpp=build/release/bin/conformance_cpp_blocking
+  test_with_adapters tests/conformance/run.py "blocking=$cpp acquire" "async=$cpp async" asyncio=$adapters/python_asyncio.py \
+    "lease-file=$adapters/leases.py file" "http=$adapters/leases.py http" --table "$@"
+}

@@ -35,6 +35,8 @@ class Acquire(NamedTuple):
     nested: str | None = None
     hand_on: str | None = None
     next_term: str | None = None
+    form: str = "guard"
+    end: str = ""
 
     def second(self) -> "Acquire | None":
         """Returns the second request that this command starts, if any."""
@@ -67,7 +69,8 @@ def read_commands() -> Iterator[Open | Acquire | Command]:
                               None if wait_ms == "-" else int(wait_ms), cancellable == "1",
                               int(options.get("max-hold", 0)), int(options.get("at-least", 0)),
                               int(options.get("lock-delay", 0)),
-                              options.get("nested"), options.get("hand-on"), options.get("next-term"))
+                              options.get("nested"), options.get("hand-on"), options.get("next-term"),
+                              options.get("form", "guard"), options.get("end", ""))
             case ["exit", _]:
                 return
             case ["cancel" | "check" | "release" | "close" as verb, target]:

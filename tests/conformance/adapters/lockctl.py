@@ -13,7 +13,8 @@ from line_protocol import Acquire, Command, Open, emit, read_commands
 # The command prints its token and then echoes its input, which shows whether it still runs. It answers TERM with
 # a "J" and continues, so lockctl has to kill it before the next grant.
 _COMMAND = ["sh", "-c", 'trap "" TERM; echo "$LOCKD_TOKEN"; exec 3<&0; cat <&3 & '
-                        'trap "printf J" TERM; until wait; do :; done']
+                        'trap "printf J" TERM; until wait; do :; done; exit "$0"']
+_FORMS = {"guard": ["lock"], "election": ["elect"], "once": ["once", "--period=1", "--keep=1h"]}
 _LOCK_LOST = 122
 _REASONS = {2: "invalid", 4: "denied", 123: "unavailable", 124: "timeout",
             128 + signal.SIGINT: "cancelled", -signal.SIGINT: "cancelled"}
@@ -24,13 +25,15 @@ def command_line(client: Open, request: Acquire) -> list[str]:
              "certificate": client.certificate, "key": client.key, "token-file": client.token_file}
     if client.ttl_ms:
         flags |= {"ttl": f"{client.ttl_ms}ms", "timeout": f"{client.timeout_ms}ms", "grace": f"{client.grace_ms}ms"}
-    flags |= {"permits": str(request.permits), "of": str(request.of)} if request.permits else {"mode": request.mode}
+    if request.form == "guard":
+        flags |= {"permits": str(request.permits), "of": str(request.of)} if request.permits else {"mode": request.mode}
     times = {"max-hold": request.max_hold_ms, "at-least": request.at_least_ms, "lock-delay": request.lock_delay_ms}
     flags |= {flag: f"{time_ms}ms" for flag, time_ms in times.items() if time_ms}
     words = [f"--{flag}={value}" for flag, value in flags.items() if value]
     if request.wait_ms is not None:
         words.append(f"--wait={request.wait_ms}ms" if request.wait_ms else "--try")
-    return [os.path.join(os.environ["LOCKD_BIN"], "lockctl"), "lock", *request.names, *words, "--", *_COMMAND]
+    return [os.path.join(os.environ["LOCKD_BIN"], "lockctl"), *_FORMS[request.form], *request.names, *words, "--", *_COMMAND,
+            "1" if request.end else "0"]
 
 
 class Request:
@@ -89,8 +92,8 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     clients: dict[str, Open] = {}
     requests: dict[str, Request] = {}
-    # Each hold has its own process. A stopped lockctl cannot stop its command, and TERM cannot be taken back.
-    emit("ready", "election", "exit", "ownership", "pause", "recovery")
+    # Each hold has its own process, and TERM cannot be taken back.
+    emit("ready", "early-close", "election", "exit", "future", "mutex", "ownership", "recovery")
     for command in read_commands():
         match command:
             case Open():

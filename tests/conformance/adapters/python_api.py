@@ -8,6 +8,14 @@ _REASONS = ((lockd.TimedOut, "timeout"), (lockd.Denied, "denied"), (lockd.Unavai
             (lockd.Deadlock, "deadlock"), (lockd.Refused, "invalid"), (ValueError, "invalid"))
 
 
+class WorkFailed(Exception):
+    """The error of `end=error`."""
+
+
+class Resign(BaseException):
+    """Ends an election after its first term, even if that was lost."""
+
+
 def _durations(**milliseconds: int) -> dict[str, float]:
     return {name: value / 1000 for name, value in milliseconds.items() if value}
 
@@ -27,8 +35,13 @@ def lock_arguments(command: Acquire) -> dict[str, Any]:
     return arguments | {"shared": command.mode == "shared", "permits": command.permits, "of": command.of}
 
 
+def once_arguments(command: Acquire) -> dict[str, Any]:
+    arguments = lock_arguments(command)
+    return {key: arguments.get(key) for key in ("name", "wait", "max_hold", "lock_delay")} | {"period": "1", "keep": 3600}
+
+
 def emit_grant(command: Acquire, lock: Any) -> None:
-    emit("granted", command.id, lock.token)
+    emit("granted", command.id, lock.token, getattr(lock, "previous", ""))
     lock.on_lost(lambda: emit("lost", command.id))
     lock.on_jeopardy(lambda: emit("jeopardy", command.id))
 

@@ -4,7 +4,7 @@ import asyncio
 
 import lockd
 from line_protocol import Acquire, Command, Open, emit, read_commands
-from python_api import client_arguments, emit_failure, emit_grant, end_term, lock_arguments
+from python_api import Resign, WorkFailed, client_arguments, emit_failure, emit_grant, end_term, lock_arguments, once_arguments
 
 
 class Request:
@@ -23,7 +23,9 @@ class Request:
             self._task.cancel()
 
     def _report_cancellation(self, task: "asyncio.Task[None]") -> None:
-        if task.cancelled():
+        if task.cancelled() and self._has_started:
+            emit("released", self.command.id, "ok")
+        elif task.cancelled():
             emit("failed", self.command.id, "cancelled")
 
     async def _run(self, handed_on: lockd.AsyncLock | None = None) -> None:
@@ -37,22 +39,49 @@ class Request:
                 await self.second._run()
                 await worker
             else:
-                async with lock:
-                    await self._work(lock)
+                await self._run_form(lock)
                 emit("released", self.command.id, "ok")
+        except (WorkFailed, Resign) as end:
+            emit("released", self.command.id, "lost" if isinstance(end, Resign) else "ok")
         except Exception as error:
             if self._has_started and isinstance(error, lockd.LockLost):
                 emit("released", self.command.id, "lost")
             else:
                 emit_failure(self.command, error)
 
-    async def _work(self, lock: lockd.AsyncLock) -> None:
+    async def _run_form(self, lock: lockd.AsyncLock) -> None:
+        client, command = self._client, self.command
+        if command.form == "once":
+            await client.once(job=self._work, **once_arguments(command))
+        elif command.form == "election":
+            await client.election(command.names[0]).run(self._work)
+        elif command.form == "future":
+            await client.locked(**lock_arguments(command))(self._start_work)()
+        elif command.form == "mutex":
+            async with client.rlock(**lock_arguments(command)) as held:
+                await self._work(held)
+        else:
+            async with lock:
+                await self._work(lock)
+
+    async def _start_work(self) -> "asyncio.Task[str]":
+        emit_grant(self.command, lockd.current_lock())
+        return asyncio.create_task(self.commands.get())
+
+    async def _work(self, lock: lockd.AsyncLock, *_: object) -> None:
         self._has_started = True
         emit_grant(self.command, lock)
         if self.second and self.command.nested:
             await self.second._run()
         while await self.commands.get() == "check":
             emit("checked", self.command.id, "held" if lock.held else "lost")
+        if self.command.end == "interrupt":
+            self._task.cancel()
+            await asyncio.Future()
+        if self.command.end:
+            raise WorkFailed
+        if self.command.form == "election" and not lock.held:
+            raise Resign
 
     async def _lead(self, lock: lockd.AsyncLock) -> None:
         await self._work(lock)
@@ -68,7 +97,7 @@ async def main() -> None:
     clients: dict[str, lockd.AsyncClient] = {}
     requests: dict[str, Request] = {}
     commands = read_commands()
-    emit("ready", "exit")  # asyncio.run ends all blocks before the process exits.
+    emit("ready", "exit", "term-options")  # asyncio.run ends all blocks before the process exits.
     async with asyncio.TaskGroup() as closing:
         while command := await asyncio.to_thread(lambda: next(commands, None)):
             match command:

@@ -5,12 +5,13 @@ import signal
 import threading
 import traceback
 from collections.abc import Callable
+from concurrent.futures import Future
 from types import FrameType
 from typing import Any
 
 import lockd
 from line_protocol import Acquire, Command, Open, emit, read_commands
-from python_api import client_arguments, emit_failure, emit_grant, end_term, lock_arguments
+from python_api import Resign, WorkFailed, client_arguments, emit_failure, emit_grant, end_term, lock_arguments, once_arguments
 
 
 class Request:
@@ -25,7 +26,9 @@ class Request:
 
     def run(self) -> None:
         """Acquires the lock and runs the block, in the calling thread."""
-        if self.second and self.command.next_term:
+        if self.command.form != "guard" or self.command.end:
+            self._run_form()
+        elif self.second and self.command.next_term:
             terms = iter((self, self.second))
             self._client.election(self.command.names[0]).run(lambda lock: next(terms)._lead(lock))
         elif lock := self._acquire():
@@ -38,6 +41,9 @@ class Request:
     def run_interruptibly(self) -> None:
         """Acquires the lock in the main thread, which alone receives signals, and runs the block in a new thread."""
         signal.signal(signal.SIGINT, self._on_interrupt)
+        if self.command.form != "guard":
+            self._run_form()
+            return
         lock = self._acquire()
         signal.signal(signal.SIGINT, lambda number, frame: None)
         if lock:
@@ -72,6 +78,41 @@ class Request:
         finally:
             self._has_result.set()
         return None
+
+    def _run_form(self) -> None:
+        client, command = self._client, self.command
+
+        def work(lock: Any, *_: object) -> None:
+            self._has_result.set()
+            self._work(lock)
+            if command.end:
+                raise KeyboardInterrupt if command.end == "interrupt" else WorkFailed
+            if command.form == "election" and not lock.held:
+                raise Resign
+
+        def start_work() -> Future[None]:
+            emit_grant(command, lockd.current_lock())
+            return Future()
+
+        self._is_waiting = True
+        try:
+            if command.form == "once":
+                client.once(job=work, **once_arguments(command))
+            elif command.form == "election":
+                client.election(command.names[0]).run(work)
+            elif command.form == "future":
+                client.locked(**lock_arguments(command))(start_work)()
+            else:
+                with (client.rlock if command.form == "mutex" else client.lock)(**lock_arguments(command)) as lock:
+                    work(lock)
+            emit("released", command.id, "ok")
+        except (lockd.LockLost, Resign):
+            emit("released", command.id, "lost")
+        except (WorkFailed, KeyboardInterrupt):
+            emit(*(("released", command.id, "ok") if self._has_result.is_set() else ("failed", command.id, "cancelled")))
+        except Exception as error:
+            emit_failure(command, error)
+        self._has_result.set()
 
     def _work(self, lock: Any) -> None:
         emit_grant(self.command, lock)
@@ -136,7 +177,7 @@ def serve(make_client: Callable[..., Any]) -> None:
             for_main_thread.put(None)
 
     signal.signal(signal.SIGINT, lambda number, frame: None)
-    emit("ready")
+    emit("ready", "term-options")
     threading.Thread(target=dispatch, daemon=True).start()
     while request := for_main_thread.get():
         request.run_interruptibly()

@@ -11,7 +11,9 @@ from collections.abc import Callable, Sequence
 from . import api_ports
 from .verdicts import TIMEOUT, Rule, Violation, poll
 
-OPTIONAL_FEATURES = frozenset({"election", "exit", "native"})  # Even a library may lack these.
+# Even a library may lack these. "election" is the option next-term, "term" is form=election, and "term-options" are lock
+# options for it.
+OPTIONAL_FEATURES = frozenset({"early-close", "election", "exit", "future", "mutex", "native", "once", "term", "term-options"})
 FEATURES = OPTIONAL_FEATURES | {"at-least", "background", "cancel", "cluster-id", "grace", "jeopardy", "log", "max-hold",
                                 "ownership", "pause", "recovery", "reload", "renewal", "tls"}
 

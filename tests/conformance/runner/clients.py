@@ -10,7 +10,7 @@ from .locks import Lock
 from .verdicts import TIMEOUT, Inconclusive, Rule, Violation
 
 _TLS_FIELDS = ("LOCKD_AUTHORITY", "LOCKD_CERTIFICATE", "LOCKD_KEY", "LOCKD_TOKEN_FILE")
-_EVENTS = {"granted": r"\d+", "failed": r"(timeout|cancelled|denied|unavailable|invalid|deadlock|error)( .*)?",
+_EVENTS = {"granted": r"\d+( \w+)?", "failed": r"(timeout|cancelled|denied|unavailable|invalid|deadlock|error)( .*)?",
            "checked": "held|lost", "jeopardy": "", "lost": "", "released": "ok|lost"}
 
 
@@ -56,6 +56,7 @@ class Client:
         # has passed. So every client has a third of the TTL for an outage and for reconnecting.
         self.tolerated_outage = (grace or ttl) / 3 - reconnect_time
         self.requests: list[Request] = []
+        self._is_closing = False
         self._closed = threading.Event()
         self._last_event = ""
         self.id = adapter.register("c", self._on_event)
@@ -88,9 +89,15 @@ class Client:
         request.expect_granted()
         return request
 
+    def start_close(self) -> None:
+        """With the feature "early-close", guards may still be open. A second call does nothing."""
+        if not self._is_closing:
+            self._is_closing = True
+            self.adapter.send("close", self.id)
+
     def close(self) -> None:
         """Closes the client. All of its requests must have ended."""
-        self.adapter.send("close", self.id)
+        self.start_close()
         if not self._closed.wait(TIMEOUT):
             raise Violation(Rule.LATE, f"{self.adapter.name} did not close {self.id} within {TIMEOUT} s")
         if self._last_event != "closed":
@@ -109,6 +116,7 @@ class Request:
         self.lock = lock
         self.result = ""  # "granted", or the reason of the failure
         self.token = 0
+        self.previous = ""  # if the adapter reports it
         self.was_queued = False  # set when a scenario has seen the request in the cluster's queue
         self.rivals: list[tuple[Request, int]] = []  # holds that were open at the grant, each with a check's index
         self.duration = 0.0  # from the command to the result, which is at least as long as the client took
@@ -218,7 +226,8 @@ class Request:
             return self._checks_sent - 1
 
     def await_check(self, index: int) -> bool:
-        self._await(lambda: len(self._checks) > index, "reply to a check")
+        if len(self._checks) <= index:  # A reply stays valid after the adapter has exited.
+            self._await(lambda: len(self._checks) > index, "reply to a check")
         return self._checks[index] == "held"
 
     def _false_loss(self) -> Violation:
@@ -245,13 +254,14 @@ class Request:
             is_result = event in ("granted", "failed")
             is_in_order = not self.result if is_result else self.result == "granted"
             if event == "broken":
-                self._protocol_error = text
+                if not self._release_result and self.result in ("", "granted"):  # The adapter may exit after a request.
+                    self._protocol_error = text
             elif event not in _EVENTS or not re.fullmatch(_EVENTS[event], text) or not is_in_order:
                 self._protocol_error = f"unexpected line '{event} {self.id} {text}'"
             elif is_result:
                 self.duration = time.monotonic() - self.started
                 if event == "granted":
-                    self.token = int(text)
+                    self.token, self.previous = int(fields[0]), "".join(fields[1:])
                     self._oracle.record_grant(self)
                     self.result = event
                 else:

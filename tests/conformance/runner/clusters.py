@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import nodes
+from http_proxies import TcpBalancer
 
 from . import api_ports
 from .proxy import Proxy
@@ -131,6 +132,24 @@ class TunnelledNode(Cluster):
 
     def __init__(self, scope: unittest.TestCase) -> None:
         super().__init__(scope, 1, f"--client-advertise={nodes.free_address(scope)}")
+
+
+class BalancedNode(TunnelledNode):
+    """The same with TLS, and behind HAProxy in TCP mode."""
+
+    has_tls = True
+
+    def __init__(self, scope: unittest.TestCase) -> None:
+        api_ports.enable()
+        super().__init__(scope)
+        self._http_tls = self.tls("admin")
+        self._address = nodes.free_address(scope)
+        api_ports.reserve(scope, self._address)
+        TcpBalancer(scope, self._address, api_ports.address_of(self._address), self.endpoints,
+                    [api_ports.address_of(self.endpoints[0])], self.sites)
+
+    def addresses(self, first: int = 0) -> list[str]:
+        return [self._address]
 
 
 class PolicyNode(Cluster):

@@ -54,12 +54,12 @@ class Suite:
         self._clusters: dict[ClusterFactory, Cluster] = {}
         self.adapters = {name: _start_adapter(scope, name, command) for name, command in commands.items()}
 
-    def run(self, jobs: Sequence[Job]) -> list[Result]:
+    def run(self, jobs: Sequence[Job], start_interval: float = _START_INTERVAL) -> list[Result]:
         with ThreadPoolExecutor(len(jobs)) as threads:
             futures = []
             for job in jobs:
                 futures.append(threads.submit(self._run_job, job))
-                time.sleep(max(1.0, _START_INTERVAL * len(job.subjects)))
+                time.sleep(max(1.0, start_interval * len(job.subjects)))
         return [result for future in futures for result in future.result()]
 
     def _run_job(self, job: Job) -> list[Result]:

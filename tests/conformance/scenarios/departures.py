@@ -2,7 +2,8 @@
 import time
 
 from runner.clients import Request
-from runner.scenario import Run, scenario
+from runner.clusters import TunnelledNode
+from runner.scenario import SHORT_CALL_TIMEOUT, SHORT_TTL, Run, scenario
 from runner.verdicts import TIMEOUT, Rule, Violation, poll
 
 _LONG_TTL = 600
@@ -21,6 +22,22 @@ def killed_waiter(run: Run) -> None:
     if not poll(lambda: all(entry.get("is_absent") for entry in run.entries(waiter, "queue"))):
         raise Violation(Rule.LEFTOVER, f"{waiter} still competes {TIMEOUT} s after its death", TIMEOUT / 4)
     run.hand_over(blocker, successors)
+
+
+@scenario(cluster=TunnelledNode, needs=["at-least"])
+def late_request(run: Run) -> None:
+    """The network delivers a try long after it has failed. It must not delay the name."""
+    proxy = run.proxy()
+    client = run.client([proxy.address], SHORT_TTL, SHORT_CALL_TIMEOUT)
+    client.acquire(run.new_lock()).release()  # The connection is now open.
+    proxy.cut()
+    request = client.request(run.new_lock(), wait=0, options=[f"at-least={_LONG_TTL * 1000}"])
+    request.expect_failed("unavailable", "timeout")
+    time.sleep(SHORT_TTL + 4)  # The client's attempts to undo the request end too.
+    proxy.restore()
+    time.sleep(2)
+    run.expect_gone(request)
+    run.rival().acquire(request.lock, wait=SHORT_TTL).release()
 
 
 def expect_blocked(run: Run, hold: Request, reason: str) -> None:

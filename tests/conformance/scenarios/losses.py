@@ -1,9 +1,12 @@
 """A holder learns of a loss before the next grant. The oracle asks the old holder as soon as that grant arrives."""
+import contextlib
 from collections.abc import Sequence
+from pathlib import Path
 
 from runner.clients import Request
 from runner.clusters import TunnelledNode
 from runner.scenario import SHORT_TTL, Run, scenario
+from runner.verdicts import Rule, Violation
 
 
 def queue_successors(run: Run, holds: Sequence[Request]) -> list[Request]:
@@ -15,6 +18,15 @@ def expect_taken_over(holds: Sequence[Request], successors: Sequence[Request]) -
         successor.expect_granted()
     for hold in holds:
         hold.expect_lost()
+
+
+def expect_no_jobs(holds: Sequence[Request]) -> None:
+    """A pause of the adapter does not stop a job that has a process group of its own. Its environment has its token."""
+    variables = {f"LOCKD_TOKEN={hold.token}".encode(): hold for hold in holds}
+    for process in Path("/proc").iterdir():
+        with contextlib.suppress(OSError):
+            for variable in variables.keys() & (process / "environ").read_bytes().split(b"\0"):
+                raise Violation(Rule.OVERLAP, f"the job of {variables[variable]} still runs beside the next holder")
 
 
 def expect_recovery(run: Run, holds: Sequence[Request], successors: Sequence[Request]) -> None:
@@ -52,6 +64,7 @@ def paused_holder(run: Run) -> None:
     run.subject.pause()
     for successor in successors:
         successor.await_result()  # The oracle's checks now wait in the adapter's input.
+    expect_no_jobs(holds)
     run.subject.resume()
     expect_taken_over(holds, successors)
     proxy.restore()

@@ -96,3 +96,13 @@ def loss_is_logged(run: Run) -> None:
     proxy.restore()
     for hold in revoked, cut_off:
         hold.release(is_lost=True)
+
+
+@scenario(needs=["future", "log"], own_process=True)
+def unfinished_future(run: Run) -> None:
+    """If the guarded function returns work that is still running, the client keeps the lock for it, or warns."""
+    hold = run.client().acquire(run.new_lock(), options=["form=future"])
+    if poll(lambda: not run.entries(hold, "holders"), 2):
+        expect_logged_once(hold, "unfinished")
+    hold.release()
+    run.expect_gone(hold)

@@ -1,0 +1,229 @@
+"""Runs the cells of end_table.py. Each is a scenario, in which all interfaces share a node and its faults.
+
+    request ─► event, and a fault of the connection ─► the program's step ─► repair ─► the next holder
+
+The delays are longer than any test, so the cluster's state shows whether one applies.
+"""
+import functools
+import json
+import time
+from collections.abc import Callable
+from concurrent import futures
+
+import end_table
+from end_table import WAITS, Cell
+from runner.clients import Client, Request
+from runner.clusters import BalancedNode, TunnelledNode, start_proxy
+from runner.scenario import TTL, Run, Scenario
+from runner.verdicts import TIMEOUT, Inconclusive, Rule, Violation, poll, sleep_until
+
+START_INTERVAL = 0.25  # seconds for each interface of a cell
+_LONG = 600  # seconds of a delay, and of the rivals' TTL
+_MAX_HOLD = 40  # The cluster's margin of 1% is then long enough for a wrong release to arrive.
+_WAIT = 6
+_FAULT = 1.5  # how long a fault outlasts the start of the program's step
+_LINGERING = 2
+_PROMPT = 10  # An expiry would take longer.
+_STALL = 2.0  # A machine that stalls for longer can change the order of events.
+
+
+def scenarios(is_sample: bool, has_balancer: bool) -> dict[str, Scenario]:
+    cluster = BalancedNode if has_balancer else TunnelledNode
+    return {str(cell): Scenario(str(cell), functools.partial(_run_cell, cell), _needs(cell), cluster, own_cluster=_stops_node(cell),
+                                own_process=cell.step in ("exits", "killed") or cell.event == "cancelled")
+            for cell in (end_table.SAMPLE if is_sample else end_table.cells())}
+
+
+def _needs(cell: Cell) -> frozenset[str]:
+    is_term = cell.form == "election"
+    needs = {"mutex": cell.form == "mutex", "once": cell.form == "once", "term": is_term, "early-close": cell.event == "closed",
+             "term-options": is_term and (cell.option != "plain" or cell.event == "max-hold")}
+    return frozenset(feature for feature, is_needed in needs.items() if is_needed)
+
+
+def _stops_node(cell: Cell) -> bool:
+    """In an outage with a stalled connection, only the holder is cut off, so the cluster's time keeps running."""
+    return cell.connection == "down" or (cell.event == "outage" and cell.connection != "stalled")
+
+
+def _options(cell: Cell) -> list[str]:
+    options = {f"form={cell.form}": True, f"{cell.option}={_LONG * 1000}": cell.option != "plain",
+               f"max-hold={_MAX_HOLD * 1000}": cell.event == "max-hold", "end=error": cell.event == "fails",
+               "end=interrupt": cell.event == "interrupted", "exit=1": cell.step == "exits"}
+    return [option for option, is_set in options.items() if is_set]
+
+
+def _run_cell(cell: Cell, run: Run) -> None:
+    trial = _Trial(cell, run)
+    trial.judge(*(trial.give_up_wait() if cell.event in WAITS else trial.end_hold()))
+
+
+def _open_shared_rival(run: Run) -> Client:
+    rival = run.client(ttl=_LONG, adapter=run.others[0])
+    run.clients.remove(rival)
+    run.group.scope.addCleanup(rival.start_close)
+    return rival
+
+
+class _Connection:
+    """The path from the subject to the node. All runs of a cell must call the same methods, because they share the node."""
+
+    def __init__(self, run: Run, fault: str) -> None:
+        self._run, self._fault = run, fault
+        self.proxy = start_proxy(run.scope, run.cluster.addresses()[0], 0)
+
+    def disturb(self) -> None:
+        if self._fault == "down":
+            self.stop_node()
+        elif self._fault != "healthy":
+            self.proxy.cut()
+
+    def repair(self) -> None:
+        if self._fault == "down":
+            self.start_node()
+        elif self._fault == "replaced":  # The bytes that were held back are lost.
+            self.proxy.reconnect(self._run.cluster.addresses()[0])
+        self.proxy.restore()
+
+    def stop_node(self) -> None:
+        self._run.group.together(lambda: self._run.cluster.kill(0))
+
+    def start_node(self) -> None:
+        self._run.group.together(lambda: self._run.cluster.revive(0))
+        self._run.group.together(self._run.cluster.leader)
+
+
+class _Trial:
+    """One cell in one interface."""
+
+    def __init__(self, cell: Cell, run: Run) -> None:
+        self._cell, self._run = cell, run
+        self._allowed = end_table.allowed_in(run.subject.name, cell)
+        self._connection = _Connection(run, cell.connection)
+        self._client = run.client([self._connection.proxy.address])
+        run.scope.addCleanup(self._client.start_close)  # After a failure, it would keep dialling.
+        self._lock = run.new_lock()
+        self._name = self._lock.names[0]
+        self._threads = futures.ThreadPoolExecutor()
+        run.scope.addCleanup(self._threads.shutdown, wait=False)
+        if cell.step in ("closes", "exits", "killed") or cell.event == "closed":
+            run.clients.remove(self._client)
+        self._rival = run.group.together(lambda: _open_shared_rival(run))  # This also waits until all processes have started.
+
+    def end_hold(self) -> tuple[Request, Request]:
+        """Returns the subject's request and that of the next holder."""
+        hold = self._client.acquire(self._lock, options=_options(self._cell))
+        [successor] = self._run.queue_all(self._rival, [self._lock])
+        self._cause_event(hold)
+        if self._cell.step == "lingers":
+            self._connection.repair()
+            time.sleep(_LINGERING)
+            if self._allowed.is_kept and self._has_ended(successor):
+                raise Violation(Rule.OVERLAP, f"{hold} has passed on while its guard was open", self._tolerance())
+            hold.release(self._allowed.is_told)
+        else:
+            hold.allow_overlap()
+            if is_killed := self._cell.step == "killed":
+                hold.await_check(hold.send_check())  # The oracle's earlier checks have then been answered too.
+            step = self._start_step(lambda: None if is_killed else hold.release(self._allowed.is_told))
+            self._connection.repair()
+            step.result()
+        return hold, successor
+
+    def give_up_wait(self) -> tuple[Request, Request]:
+        is_cancelled = self._cell.event == "cancelled"
+        blocker = self._rival.acquire(self._lock)
+        waiter = self._client.request(self._lock, None if is_cancelled else _WAIT, is_cancelled, _options(self._cell))
+        if not poll(lambda: self._run.entries(waiter, "queue"), _WAIT):
+            raise Inconclusive(f"{waiter} was not seen in the queue")
+        [successor] = self._run.queue_all(self._rival, [self._lock])
+        if not is_cancelled:
+            sleep_until(waiter.started + _WAIT - 1)
+        self._connection.disturb()
+        if is_cancelled:
+            waiter.cancel()
+        else:
+            sleep_until(waiter.started + _WAIT)
+        step = self._start_step(lambda: waiter.expect_failed(*(["cancelled"] if is_cancelled else ["timeout", "unavailable"])))
+        # If the call has returned during the fault, the cluster grants the lock before it hears of that.
+        is_early = bool(waiter.result) and self._cell.connection != "down"
+        if is_early:
+            blocker.release()
+        self._connection.repair()
+        step.result()
+        if not is_early:
+            blocker.release()
+        return waiter, successor
+
+    def judge(self, request: Request, successor: Request) -> None:
+        allowed, cluster = self._allowed, self._run.cluster
+        limit = _PROMPT if allowed.is_prompt else TTL + _PROMPT
+        if not poll(lambda: self._has_ended(successor), limit):
+            raise Violation(Rule.LEFTOVER, f"{request} still blocks its lock after {limit} s", self._tolerance())
+        if is_delayed := self._is_delayed():
+            successor.expect_waiting()
+            cluster.ask("unlock", self._name)
+        successor.expect_granted()
+        previous = successor.previous
+        successor.release()
+        if previous not in allowed.previous or is_delayed != end_table.is_delayed(self._cell, previous):
+            raise Violation(Rule.WRONG_RESULT, f"after {request}, the next holder was told '{previous}', "
+                            f"{'after' if is_delayed else 'without'} a delay; allowed: {sorted(allowed.previous)}")
+        if self._cell.form == "once":
+            [job] = json.loads(cluster.lockctl("jobs", self._name, "--json").stdout) or [{"state": "missing"}]
+            if job["state"] not in allowed.jobs:
+                raise Violation(Rule.WRONG_RESULT, f"the job of {request} is '{job['state']}'; allowed: {sorted(allowed.jobs)}")
+        subject = self._run.subject
+        if allowed.is_told and self._cell.step != "killed" and "log" not in subject.unsupported:
+            if not poll(lambda: any(self._name in line and "lost" in line for line in subject.log), _PROMPT):
+                raise Violation(Rule.WARNING, f"the loss of {request} was not logged")
+
+    def _cause_event(self, hold: Request) -> None:
+        """Returns when the program knows of the event, and the connection has its fault."""
+        event, connection = self._cell.event, self._connection
+        if event == "revoked":
+            self._run.cluster.ask("unlock", self._name)
+            self._await_signal(hold)
+        elif event == "max-hold":
+            sleep_until(hold.started + _MAX_HOLD - 3)
+        elif event == "outage" and self._cell.connection in ("healthy", "replaced"):
+            connection.stop_node()
+            self._await_signal(hold)
+            connection.start_node()
+        connection.disturb()
+        if event == "closed":
+            self._client.start_close()
+            if not poll(lambda: not hold.await_check(hold.send_check())):
+                raise Violation(Rule.HIDDEN_LOSS, f"{hold} is reported as held after its client was closed")
+        elif self._allowed.is_told:
+            self._await_signal(hold)
+
+    def _await_signal(self, hold: Request) -> None:
+        """A delay keeps the next holder out, so this compares the holder's claim with the cluster's state too."""
+        deadline = time.monotonic() + TIMEOUT
+        while not hold.is_stopped_within(0.25):
+            if time.monotonic() > deadline:
+                raise Violation(Rule.HIDDEN_LOSS, f"{hold} got no signal within {TIMEOUT} s")
+            if not _stops_node(self._cell) and self._is_delayed() and hold.await_check(hold.send_check()):
+                raise Violation(Rule.OVERLAP, f"{hold} is reported as held after the cluster has ended it")
+
+    def _start_step(self, end_request: Callable[[], None]) -> "futures.Future[None]":
+        """Lets the program end its request and take its step. A client may wait for the repair during either."""
+        def take_step() -> None:
+            end_request()
+            steps = {"closes": self._client.close, "exits": self._run.subject.exit, "killed": self._run.subject.kill}
+            steps.get(self._cell.step, lambda: None)()
+
+        step = self._threads.submit(take_step)
+        futures.wait([step], _FAULT)
+        return step
+
+    def _has_ended(self, successor: Request) -> bool:
+        return bool(successor.result) or self._is_delayed()
+
+    def _is_delayed(self) -> bool:
+        return bool(self._run.cluster.explain(self._name)["status"] == "delayed")
+
+    def _tolerance(self) -> float:
+        """If the cell stops the node, the runner cannot tell that from a stall, which then excuses nothing."""
+        return float("inf") if _stops_node(self._cell) else _STALL
