@@ -34,8 +34,12 @@ def late_request(run: Run) -> None:
     request = client.request(run.new_lock(), wait=0, options=[f"at-least={_LONG_TTL * 1000}"])
     request.expect_failed("unavailable", "timeout")
     time.sleep(SHORT_TTL + 4)  # The client's attempts to undo the request end too.
+    void = run.proxy()
+    void.cut()
+    proxy.balance(void.address)  # A real network delivers nothing of a connection that never came about.
     proxy.restore()
     time.sleep(2)
+    proxy.reconnect(run.cluster.endpoints[0])
     run.expect_gone(request)
     run.rival().acquire(request.lock, wait=SHORT_TTL).release()
 
