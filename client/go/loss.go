@@ -130,7 +130,7 @@ func (s *session) dropLost(a *acquire) {
 	}
 	isNeeded := s.unsent.Len() > 0 || !s.window.isSettled() || !s.client.lost.isSupported
 	for _, other := range s.acquires {
-		if isNeeded || other.stage < stageHeld || other.err == nil || other.isRevoked {
+		if isNeeded || other.stage < stageHeld || other.err == nil {
 			return
 		}
 	}

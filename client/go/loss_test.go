@@ -67,6 +67,20 @@ func TestALockThatIsLostWithItsOuterLockIsGivenBackUnlessItsSessionIsNeeded(t *t
 	}
 }
 
+func TestALockThatIsLostWithARevokedOuterLockIsGivenBack(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, atLevelSix())
+	outer := hold(t, node.client, "outer")
+	inner, err := node.client.Lock(outer.Context(), "inner")
+	expect(t, err)
+	node.client.mu.Lock()
+	node.client.session.onMarks(&pb.HoldMarks{RevokedAcquireIds: []uint64{1}})
+	node.client.mu.Unlock()
+	expect(t, inner.Unlock(), ErrLost)
+	expect(t, outer.Unlock(), ErrLost)
+	received[*pb.AbandonSessionRequest](t, node, 1)
+}
+
 func TestMaxHoldEndsOnlyItsLock(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, usual)

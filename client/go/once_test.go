@@ -112,8 +112,10 @@ func TestOnceReportsARunWithoutAMarker(t *testing.T) {
 	node := newFakeNode(t, usual)
 	lose := func(ctx context.Context) error { node.suspend(node.client.config.TTL); <-ctx.Done(); return nil }
 	expectOnce(t, startOnce(node.client, testPeriod, lose), true, ErrLost)
-	if requests := received[*pb.AcquireRequest](t, node, 2); len(requests) > 2 {
-		t.Error("the period was marked after the loss")
+	for _, request := range received[*pb.AcquireRequest](t, node, 4)[2:] { // These mark the failure.
+		if string(request.Name) == testMarker {
+			t.Error("the period was marked as done after the loss")
+		}
 	}
 	limit := &pb.AcquireReply{Result: pb.AcquireResult_ACQUIRE_RESULT_LIMIT}
 	node.setScript(replies[*pb.AcquireRequest](nil, nil, limit, nil, limit))

@@ -8,11 +8,11 @@ from typing import Any, ParamSpec, TypeVar
 
 from . import arguments, lazy
 from .arguments import Duration, Name, Names, Value
-from .async_lock import AsyncLock, current_task, perform, wait_for_callbacks
+from .async_lock import AsyncLock, perform, wait_for_callbacks
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
 from .driver import Close
-from .errors import LockdError, LockLost, TimedOut, Unavailable
+from .errors import LockdError, LockLost, OtherCluster, TimedOut, Unavailable
 from .once import Period
 from .records import Event, Holder, LockInfo
 from .rlock import AsyncRLock
@@ -136,12 +136,12 @@ class AsyncClient(BaseClient):
     async def close(self) -> None:
         """Releases all locks and cancels all requests.
 
-        If another task is inside an `async with` block, its lock counts as lost at once, and expires when all such blocks
+        If a task is inside an `async with` block, its lock counts as lost at once, and expires when all such blocks
         have ended.
         """
         self._is_closed = True
         if not self._driver.is_inherited():
-            close = Close(current_task())
+            close = Close()
             try:
                 await wait_for_callbacks(self._driver)
             except BaseException:  # A cancelled close() still closes.
@@ -216,9 +216,10 @@ class AsyncElection:
         campaigns again, and awaits `lead` again.
         """
         while True:
-            lock, is_lost = self.campaign(value), True
+            lock, is_lost, was_elected = self.campaign(value), True, False
             try:
                 async with lock:
+                    was_elected = True
                     try:
                         result = await lead(lock)
                         lazy.check_coroutine(lead, result, is_blocking=False)
@@ -230,8 +231,10 @@ class AsyncElection:
             except LockLost:
                 if not is_lost:
                     raise
-            except Exception:
-                if not lock._excuse_lost_term():
+            except Exception as error:
+                if isinstance(error, OtherCluster) and not was_elected:
+                    await asyncio.sleep(1)  # After a restore, campaigns fail until the client follows the new cluster.
+                elif not lock._excuse_lost_term():
                     raise
             finally:
                 lock._abort()

@@ -10,7 +10,7 @@ from . import arguments, entry, lazy
 from .arguments import Duration, Name, Names, Value
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
-from .errors import LockdError, LockLost, TimedOut, Unavailable
+from .errors import LockdError, LockLost, OtherCluster, TimedOut, Unavailable
 from .holds import Hold
 from .lock import Lock, current_thread
 from .once import Period
@@ -35,7 +35,7 @@ class Client(BaseClient):
         `permits`, `of`: takes `permits` permits of a semaphore that has `of` permits in total.
         `value`: data that other clients can read while the lock is held.
         `at_least`: conflicting requests stay blocked for this time after the grant, even if the lock is released.
-        `lock_delay`: if the session expires, conflicting requests stay blocked for this time.
+        `lock_delay`: if the session expires or `max_hold` passes, conflicting requests stay blocked for this time.
         `max_hold`: the lock is lost this long after the grant, even if the session lives.
 
         Raises TimedOut, Unavailable or Refused.
@@ -175,7 +175,7 @@ class Client(BaseClient):
         """Releases all locks and cancels all requests.
 
         It first waits up to 10 seconds for running `on_lost` callbacks, and then up to 5 seconds for the cluster to
-        confirm the releases. If another thread is inside a `with` block, its lock counts as lost at once, and expires
+        confirm the releases. If any thread is inside a `with` block, its lock counts as lost at once, and expires
         when all such blocks have ended. For a daemon thread, `close` waits up to 10 seconds for that.
         """
         self._is_closed = True
@@ -250,7 +250,11 @@ class Election:
         if inspect.iscoroutinefunction(lead) or inspect.isgeneratorfunction(lead) or inspect.isasyncgenfunction(lead):
             raise TypeError(f"lead must be a plain function, not {lead!r}")
         while True:
-            lock, is_lost = self.campaign(value), True
+            try:
+                lock, is_lost = self.campaign(value), True
+            except OtherCluster:  # After a restore, campaigns fail until the client follows the new cluster.
+                time.sleep(1)
+                continue
             try:
                 with lock:
                     try:

@@ -31,12 +31,9 @@ _EXITING = Failure(SystemExit, "the interpreter is exiting")  # ends a daemon th
 class Close(Drain):
     """Releases all locks and ends the driver.
 
-    If a thread or task other than `caller` is running a block, that block's lock is only marked as lost. After the
-    last such block, the driver gives the session back as lost, and ends.
+    The lock of a running block is only marked as lost. That includes the caller's own, because it may be a signal handler.
+    After the last such block, the driver gives the session back as lost, and ends.
     """
-
-    def __init__(self, caller: Owner) -> None:
-        self.caller = caller
 
 
 class _Exit(Drain):
@@ -171,7 +168,7 @@ class Driver:
             return user is not caller() and getattr(user, "daemon", False)
 
         awaited = set(filter(is_awaited, list(self._holds)))
-        self.wait(Close(caller))
+        self.wait(Close())
         deadline = clock.now() + callbacks.WAIT_MAX
         while self.can_wait() and not self._end and clock.now() < deadline and not awaited.isdisjoint(list(self._holds)):
             time.sleep(callbacks.POLL_INTERVAL)
@@ -269,7 +266,7 @@ class Driver:
                 hold.loss = "its client was closed"
                 closed.append(hold)
             block = block or hold.block
-            if is_open and block and block.owner != close.caller:
+            if is_open and block:
                 hold.lost_until_ms = hold.lost_until_ms or NEVER
                 in_use.add(hold)
                 self._wake_observers(hold)

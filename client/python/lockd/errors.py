@@ -22,6 +22,10 @@ class Unavailable(LockdError):
     """
 
 
+class OtherCluster(Unavailable):
+    """The endpoints lead only to another cluster. Programs catch it as Unavailable."""
+
+
 class Refused(LockdError):
     """The request cannot succeed, and repeating it does not help."""
 

@@ -1,6 +1,7 @@
 """Keeps `locked`, `once` and elections from returning an object whose code would run after the lock has been released."""
 import contextlib
 import inspect
+import itertools
 from typing import Any
 
 from .callbacks import LOG
@@ -46,6 +47,8 @@ def check_job(job: object, result: object, is_blocking: bool) -> None:
 
 def warn_of_futures(function: object, result: object, lock_name: str) -> None:
     """Logs once for each function whose result is or lists an unfinished future. Waiting for it could be a deadlock."""
+    if isinstance(result, (list, tuple, set)):  # A scan of a large result would prolong the hold.
+        result = list(itertools.islice(result, 100))
     if any(not each.done() for each in _futures_in(result)):
         name, call = f"{getattr(function, '__module__', '')}.{getattr(function, '__qualname__', type(function).__name__)}", object()
         if _WARNED.setdefault(name, call) is call:

@@ -98,9 +98,9 @@ class Lock(BaseLock):
         If another thread is inside a `with` block, `held` turns false at once, but the lock is released only when that
         block ends. A thread whose own block was refused leaves that hold alone.
         """
-        if self._client._is_finalizing():  # The exit has released the lock, or has left it to expire.
-            return
         try:
+            if self._client._is_finalizing():  # The exit has released the lock, or has left it to expire.
+                return
             hold = self._acquired_hold()
             if not self._ignores_release(hold) and self._give_up(hold):
                 self._release(hold)
@@ -138,10 +138,10 @@ class Lock(BaseLock):
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
                  trace: TracebackType | None) -> None:
-        if self._client._is_finalizing():
-            return
         hold = None
         try:
+            if self._client._is_finalizing():
+                return
             hold = self._hold_of_ending_block()
             self._end_block(hold)
             self._release(hold)

@@ -130,7 +130,7 @@ TEST_F(ClientRules, RandomCallsOnASharedMutexFollowTheModel) {
       EXPECT_EQ(mutex.token(), model.token) << step;
       EXPECT_EQ(mutex.held(), model.is_held) << step;
     });
-    EXPECT_EQ(IsUnused("a"), !model.is_held) << step;
+    EXPECT_EQ(IsUnused("a"), model.token.is_zero()) << step;  // Even a revoked hold stays.
   }
 }
 

@@ -264,7 +264,7 @@ class Example(SharedClusterTest):
     def test_a_grant_that_is_old_when_it_arrives_is_renewed_before_the_work(self) -> None:
         self.finish(self.start("""
             const {fetch} = globalThis, paths = [];
-            let time = 0;
+            let time = Date.now() + 60_000; // No acquire arrives too late.
             setClocks(() => time);
             globalThis.fetch = (url, init) => fetch(url, init).finally(() => paths.push(url.split("/v1/")[1]) === 1 && (time += 2500));
             await withLock(cluster, {name}, () => assert.deepEqual(paths, ["leases", "leases/renew"]));
@@ -273,8 +273,8 @@ class Example(SharedClusterTest):
     def test_a_grant_that_its_maximum_hold_limits_is_renewed_before_the_work(self) -> None:
         """Otherwise the wait would count against the maximum hold, which starts only with the grant."""
         self.finish(self.start("""
-            const {fetch} = globalThis, paths = [];
-            setClocks(() => 0);
+            const {fetch} = globalThis, paths = [], time = Date.now() + 60_000;
+            setClocks(() => time);
             globalThis.fetch = (url, init) => (paths.push(url.split("/v1/")[1]), fetch(url, init));
             await withLock(cluster, {name, max_hold_ms: 9000}, () => assert.deepEqual(paths, ["leases", "leases/renew"]));
         """, ttl_ms=10_000, endpoints=self.cluster.apis[:1]))

@@ -245,6 +245,17 @@ class ProcessTest(unittest.TestCase):
                     os.kept = {modules}, Owner()
                     """)
 
+    def test_a_close_in_a_signal_handler_keeps_the_lock_until_its_block_ends(self) -> None:
+        self.run_script("""
+            import contextlib, signal
+            signal.signal(signal.SIGTERM, lambda *_: client.close())
+            with contextlib.suppress(lockd.LockLost), client.lock("signalled") as lock:
+                signal.raise_signal(signal.SIGTERM)
+                assert not lock.held and lockd.Client().get("signalled").holders
+            """)
+        with self.client.lock("signalled", wait=0) as lock:
+            self.assertEqual(lock.previous, "expired")
+
     def test_exit_waits_for_callbacks(self) -> None:
         for first_step in ("None", "client.close()"):
             output = self.run_script(f"""

@@ -57,7 +57,8 @@ class Child {
 
   // Replaces the time at which the guard kills the job.
   void SetDeadline(BootClock::time_point deadline) { *deadline_ = deadline; }
-  // Call after ReapAll. Returns true if the guard has done that.
+  void ReadReports();
+  // Call after ReapAll or ReadReports. Returns true if the guard has killed the job.
   [[nodiscard]] bool is_overdue() const { return is_overdue_; }
 
   // Returns 0 once the group is empty, because the kernel may then reuse its id.
@@ -100,7 +101,6 @@ class Child {
   // Returns true if all processes of the job have ended within a short time.
   [[nodiscard]] bool AwaitOrphans() const;
   void WaitWhileGuardIsStopped() const;
-  void ReadReports();
   void OnEnded(int wait_status);
 
   pid_t guard_ = 0;  // 0 after it has ended

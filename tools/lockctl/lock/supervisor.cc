@@ -148,7 +148,8 @@ void Supervisor::TrackPauses(BootClock::time_point now) {
 
 bool Supervisor::Freeze(BootClock::time_point now, Loss cause) {
   const bool is_outage = hold_->lock.held() && (cause == Loss::kOutage || cause == Loss::kPause);
-  const bool is_ending = was_told_to_end_ || child_->end().has_value();
+  child_->ReadReports();
+  const bool is_ending = was_told_to_end_ || child_->is_overdue() || child_->end().has_value();
   if (lock_.pause.count() == 0 || !is_outage || is_ending) return false;
   // After a pause of lockctl itself, the time for KILL may be over before a process can have stopped.
   const BootClock::time_point kill_at =

@@ -315,6 +315,7 @@ TEST(SessionConvert, AHoldThatIsRevokedMeanwhileIsConfirmedAsItWasNamed) {
     harness.Marked(SessionHarness::Revoked(named));
     EXPECT_FALSE(harness.IsHeld(hold));
     EXPECT_TRUE(harness.HoldIsRevoked(hold));
+    harness.Release(hold);
     EXPECT_EQ(harness.Converted(conversion), ConvertStatus::kNoHold);
     EXPECT_EQ(harness.TakeNext<pb::ReleaseRequest>().message.acquire_id(), named);
   }

@@ -150,11 +150,14 @@ TEST(SessionTicket, AMaximumHoldGoesOnToBeCounted) {
   EXPECT_EQ(hold.hold_deadline, AddMs(sent_at, 30'000));
 }
 
-TEST(SessionTicket, AHoldThatWasRevokedOnTheWayIsNotGiven) {
+TEST(SessionTicket, AHoldThatWasRevokedOnTheWayArrivesAsLost) {
   SessionHarness harness(TicketWithAHold());
   harness.AttachReply(Arrive(harness), 2, {}, SessionHarness::Revoked(1));
   EXPECT_EQ(harness.opened()->status, OpenStatus::kOpened);
-  EXPECT_TRUE(harness.completed().empty());
+  ASSERT_EQ(harness.completed().size(), 1u);
+  const OperationId hold = harness.completed().begin()->first;
+  EXPECT_TRUE(harness.HoldIsRevoked(hold));
+  harness.Release(hold);
   EXPECT_EQ(harness.TakeNext<pb::ReleaseRequest>().message.acquire_id(), 1u);
 }
 

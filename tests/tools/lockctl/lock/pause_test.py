@@ -16,6 +16,7 @@ trap 'echo signal >>log' TERM INT HUP
 until [ -e finish ]; do sh -c 'echo old >>log'; sleep 0.01; done
 """
 JOB = "sh writer & setsid sh writer & timeout 600 sh writer & until [ $(wc -l <pids) = 3 ]; do sleep 0.02; done; echo up; wait"
+IDLE_JOB = "setsid sleep 600 & echo $$ $! >pids; echo up; wait"
 
 
 def state_of(pid):
@@ -91,25 +92,25 @@ class PauseTest(LockctlTest):
         job.exits(122).expect(why)
 
     def test_the_guard_kills_the_job_of_a_suspended_lockctl(self):
-        self.suspend_until_the_next_holder(self.start_job("lock", "a"), "lockctl itself was paused")
+        self.suspend_until_the_next_holder(self.start_job("lock", "a", script=IDLE_JOB), "lockctl itself was paused")
 
     def test_the_guard_keeps_the_maximum_hold(self):
-        job = self.start_job("lock", "a", "--ttl=2m", "--grace=2m", "--max-hold=20s")
+        job = self.start_job("lock", "a", "--ttl=2m", "--grace=2m", "--max-hold=20s", script=IDLE_JOB)
         self.suspend_until_the_next_holder(job, "--max-hold")
 
     def test_the_guard_has_a_deadline_again_after_a_thaw(self):
-        job = self.start_job()
+        job = self.start_job(script=IDLE_JOB)
         self.cluster.kill(0)
         self.await_freeze(job)
         self.cluster.start(0)
         self.suspend_until_the_next_holder(job.expect("continues"), "lockctl itself was paused")
 
     def test_the_guards_kill_is_a_loss_even_if_the_session_survives(self):
-        job = self.start_job("lock", "a", "--ttl=20s", "--grace=20s", "--pause=10m")
+        job = self.start_job("lock", "a", "--ttl=20s", "--grace=20s", "--pause=10m", script=IDLE_JOB)
         os.killpg(job.process.pid, signal.SIGSTOP)
         self.assertTrue(eventually(lambda: {state_of(pid) for pid in self.writers()} == {"Z"}))
         os.killpg(job.process.pid, signal.SIGCONT)
-        job.exits(122).expect("lockctl itself was paused")
+        self.assertNotIn("froze", job.exits(122).expect("lockctl itself was paused").err)
 
     def test_a_forking_job_completes_after_all_nodes_were_down_for_a_minute(self):
         self.ride_through(lambda node: self.cluster.nodes[node].kill(), lambda node: self.cluster.start(node))
