@@ -3,8 +3,10 @@ import hashlib
 import json
 import os
 import signal
+import time
 import unittest
 
+import lockd
 from nodes import SecureCluster, eventually
 
 
@@ -45,6 +47,37 @@ class AuditTest(unittest.TestCase):
         key = (cluster.folder / "node.key").read_text().splitlines()[1]
         for secret in (cluster.token(), hashlib.sha256(cluster.token().encode()).hexdigest(), key, "sha256", "nonce", "private"):
             self.assertNotIn(secret, written)
+
+    def test_the_denials_of_a_loop_are_counted_instead_of_written(self) -> None:
+        cluster = SecureCluster(self, 1)
+        cluster.set_policy()
+        client, started = cluster.client("billing-1"), time.monotonic()
+        for _ in range(500):
+            self.assertRaises(lockd.Denied, client.get, "biling/a")
+        cluster.lockctl("get", "secret", who="billing-2")
+        self.audited(cluster, "denied", principal="billing-2")
+        time.sleep(10)
+        cluster.lockctl("get", "last", who="billing-1")
+        self.audited(cluster, "denied", name="last")
+        lines = [line for line in cluster.audit("denied") if line["principal"] == "billing-1"]
+        self.assertLessEqual(len(lines), 20 + (time.monotonic() - started) / 10)
+        self.assertEqual(sum(1 + int(line.get("omitted", 0)) for line in lines), 501)
+
+    def test_the_lines_of_lost_holds_are_limited_too(self) -> None:
+        cluster = SecureCluster(self, 1)
+        client = cluster.client("shop")
+        self.enterContext(self.assertLogs("lockd"))
+
+        def lose(requests: int) -> bool:
+            locks = [client.lock([f"{i}/{k}" for k in range(64)], max_hold=3) for i in range(requests)]
+            self.assertTrue(eventually(lambda: cluster.metric(0, "locks") == 0))
+            for lock in locks:
+                self.assertRaises(lockd.LockLost, lock.release)
+            return '"omitted"' in (cluster.folder / "audit0").read_text()
+
+        self.assertFalse(lose(1500))
+        lose(100)
+        self.assertTrue(eventually(lambda: lose(1)))
 
     def test_a_denial_names_what_was_attempted(self) -> None:
         cluster = SecureCluster(self, 1)

@@ -173,7 +173,8 @@ void Gate::Deny(const RequestRef& request, const Need& need, absl::string_view t
     fields.emplace_back("verb", NameOf(need.verb));
     if (!need.name.empty()) fields.emplace_back("name", ShownName(need));
     fields.emplace_back("reason", why);
-    links_.journal().Audit("denied", std::move(fields));
+    links_.journal().AuditDenial(links_.CallerOf(request.connection).principal(),
+                                 std::move(fields));
   }
   links_.ReplyError(request,
                     links_.KnowsDenials(request.connection) ? pb::ERROR_CODE_PERMISSION_DENIED

@@ -188,6 +188,7 @@ void Journal::OnApplied(raft::Index index, absl::string_view changes) {
     Fields fields;
     const absl::string_view principal = context_.database->PrincipalOf(change.session);
     if (!principal.empty()) fields.emplace_back("principal", principal);
+    if (!wants_grants && !ends_.Admits(context_.now, principal, &fields)) continue;
     pb::LockEvent event;
     FillEvent(index, change, &event);
     AddMessageFields(event, &fields);

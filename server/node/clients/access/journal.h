@@ -12,12 +12,14 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "absl/strings/string_view.h"
 #include "consensus/raft/types.h"
 #include "protocol/base/time.h"
 #include "protocol/lock.pb.h"
 #include "protocol/opcode.h"
+#include "server/node/clients/access/line_limit.h"
 #include "server/node/clients/requests/pending_requests.h"
 #include "server/node/context.h"
 #include "server/node/types.h"
@@ -59,6 +61,9 @@ class Journal {
   void OnApplied(raft::Index index, absl::string_view changes);
 
   void Audit(absl::string_view event, Fields fields);
+  void AuditDenial(absl::string_view principal, Fields fields) {
+    if (denials_.Admits(context_.now, principal, &fields)) Audit("denied", std::move(fields));
+  }
 
  private:
   struct Line {
@@ -75,6 +80,8 @@ class Journal {
   std::map<uint32_t, Line> unanswered_;
   LocalTime traces_until_;  // the end of the second in which `traces_` were counted
   int traces_ = 0;
+  LineLimit denials_{/*burst=*/20, /*interval_ms=*/10'000};
+  LineLimit ends_{/*burst=*/100'000, /*interval_ms=*/1'000};  // One crash can end many holds.
 };
 
 }  // namespace lockd::node
