@@ -83,6 +83,7 @@ int64_t HandOver::TargetDelayMs() const {
 
 void HandOver::Started() {
   if (is_under_way()) return;
+  AnswerAll(context_.options.node_id);  // Their hand-over was given up.
   context_.is_handing_over = true;
   to_ = context_.raft->transfer_target();
   context_.raft->ExtendTransfer(timing_.TicksIn(TargetDelayMs()));
@@ -101,7 +102,13 @@ std::string HandOver::WhyGivenUp() const {
 }
 
 void HandOver::OnTime(LocalTime now) {
-  if (!is_under_way()) return;
+  if (is_under_way()) EndIfDecided(now);
+  if (waiting_.empty() || is_under_way()) return;
+  const NodeId leader = context_.raft->leader_id();
+  if (now >= answer_at_ || (!leader.is_zero() && !context_.raft->is_leader())) AnswerAll(leader);
+}
+
+void HandOver::EndIfDecided(LocalTime now) {
   if (!deadline_) deadline_ = AddMs(now, delays_.campaign_ms() + TargetDelayMs());
   const raft::Raft& raft = *context_.raft;
   const NodeId leader = raft.leader_id();
@@ -115,10 +122,13 @@ void HandOver::OnTime(LocalTime now) {
                          {{"peer", absl::StrCat(to_)}, {"reason", WhyGivenUp()}});
     retry_at_ = now + kRetryPauseMs * kNanosPerMilli;
   }
-  AnswerAll(leader);
+  // The core asks only a target that has the whole log to campaign.
+  const bool may_win = raft.is_leader() && raft.MatchIndexOf(to_) == raft.last_index();
+  if (!waiting_.empty()) answer_at_ = AddMs(now, may_win ? kLateWinMs : 0);
 }
 
 void HandOver::AnswerAll(NodeId leader) {
+  answer_at_ = kNeverLocal;
   for (const Waiting& waiting : std::exchange(waiting_, {})) {
     if (leader.is_zero()) {
       connections_.ReplyNotServing(waiting.request);

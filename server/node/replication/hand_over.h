@@ -11,6 +11,9 @@
 // has stepped down, those that wait are answered only when they can be told where to go. They lose
 // a few milliseconds, not a round of looking for the leader.
 //
+// A target that was only slow can still win after the core has given up. Requests continue then,
+// but the operator's answer waits for up to kLateWinMs.
+//
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_REPLICATION_HAND_OVER_H_
 #define LOCKD_SERVER_NODE_REPLICATION_HAND_OVER_H_
@@ -54,13 +57,14 @@ class HandOver {
   // At the end of a turn: decides whether it is over, and answers who waits.
   void OnTime(LocalTime now);
   // When it is over at the latest.
-  [[nodiscard]] LocalTime NextWakeup() const { return deadline_.value_or(kNeverLocal); }
+  [[nodiscard]] LocalTime NextWakeup() const { return deadline_.value_or(answer_at_); }
 
  private:
   // After a hand-over that was given up: each attempt holds up requests.
   static constexpr int64_t kRetryPauseMs = 10'000;
   // Until their reports have arrived, two nodes can each take the other for the better one.
   static constexpr int64_t kReportsSettleMs = 2'000;
+  static constexpr int64_t kLateWinMs = 2'000;
 
   struct Waiting {
     RequestRef request;
@@ -72,6 +76,7 @@ class HandOver {
   void Started();
   // Returns the extra time that `to_` needs to catch up and to ask for votes.
   [[nodiscard]] int64_t TargetDelayMs() const;
+  void EndIfDecided(LocalTime now);
   // Why to_ has not taken over.
   [[nodiscard]] std::string WhyGivenUp() const;
   void AnswerAll(NodeId leader);
@@ -85,6 +90,7 @@ class HandOver {
   std::vector<Waiting> waiting_;
   NodeId to_;                          // of the newest one
   std::optional<LocalTime> deadline_;  // from the turn on in which it began
+  LocalTime answer_at_ = kNeverLocal;  // for `waiting_`, after the end of a hand-over
   LocalTime retry_at_;                 // FollowChoice() starts no transfer before this
 };
 

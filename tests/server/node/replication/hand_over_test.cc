@@ -92,15 +92,31 @@ TEST(TransferLeadership, ToADeadNodeIsGivenUpAndRequestsGoOn) {
   ASSERT_TRUE(busy.has_value());
   EXPECT_EQ(busy->As<pb::TransferLeadershipReply>().result(), pb::TRANSFER_RESULT_BUSY);
   nodes.env.RunFor(150);
+  const auto granted = client.ReplyTo(acquire);
+  nodes.env.RunFor(2'000);
   const auto given_up = admin.ReplyTo(transfer);
   ASSERT_TRUE(given_up.has_value());
   EXPECT_EQ(given_up->As<pb::TransferLeadershipReply>().result(), pb::TRANSFER_RESULT_TIMED_OUT);
   EXPECT_EQ(given_up->As<pb::TransferLeadershipReply>().leader_id(),
             static_cast<uint64_t>(nodes.leader));
-  const auto granted = client.ReplyTo(acquire);
   ASSERT_TRUE(granted.has_value());
   EXPECT_EQ(granted->As<pb::AcquireReply>().result(), pb::ACQUIRE_RESULT_GRANTED);
   EXPECT_FALSE(client.Push(Opcode::kNotLeader).has_value());
+}
+
+TEST(TransferLeadership, TheAnswerWaitsForATargetThatWinsLate) {
+  ThreeNodes nodes;
+  TestClient admin(nodes.env, nodes.leader);
+  nodes.env.HoldDisk(nodes.target);  // It cannot store its vote for itself.
+  const uint32_t transfer = admin.Send(Opcode::kTransferLeadership, To(nodes.target));
+  ASSERT_TRUE(
+      nodes.env.RunUntil([&] { return nodes.env.Noted(nodes.leader, "remains the leader"); }));
+  nodes.env.ReleaseDisk(nodes.target);
+  nodes.env.RunFor(200);
+  ASSERT_EQ(nodes.env.leader(), nodes.target);
+  const auto reply = admin.ReplyTo(transfer);
+  ASSERT_TRUE(reply.has_value());
+  EXPECT_EQ(reply->As<pb::TransferLeadershipReply>().result(), pb::TRANSFER_RESULT_TRANSFERRED);
 }
 
 // The target has to catch up first. Whoever asks meanwhile is told where to go when that is known,
