@@ -83,8 +83,8 @@ bool LooksLikeNextPeer(absl::string_view comment) {
 
 class ConfigReader {
  public:
-  ConfigReader(absl::string_view path, absl::string_view text)
-      : path_(path), lines_(absl::StrSplit(text, '\n')) {}
+  ConfigReader(absl::string_view path, absl::string_view text, bool is_environment)
+      : path_(path), is_environment_(is_environment), lines_(absl::StrSplit(text, '\n')) {}
 
   absl::StatusOr<std::vector<FileSetting>> Read() {
     std::vector<FileSetting> settings;
@@ -118,6 +118,10 @@ class ConfigReader {
     return absl::InvalidArgumentError(absl::StrCat(Place(), ": ", what));
   }
 
+  [[nodiscard]] std::string ShownRest() const {
+    return is_environment_ ? "the text" : absl::StrCat("\"", EscapeName(rest_.substr(0, 40)), "\"");
+  }
+
   absl::Status ReadSection(std::vector<FileSetting>* settings) {
     const absl::string_view line = TakeBare(/*is_in_list=*/false);
     const std::string name = absl::AsciiStrToLower(Trimmed(line.substr(1, line.find(']') - 1)));
@@ -137,18 +141,22 @@ class ConfigReader {
   }
 
   absl::StatusOr<FileSetting> ReadSetting() {
+    if (is_environment_ && !absl::ConsumePrefix(&rest_, "export "))
+      absl::ConsumePrefix(&rest_, "export\t");
     const size_t equals = rest_.find('=');
     const absl::string_view written = Trimmed(rest_.substr(0, equals));
     FileSetting setting{
         .name = NameOf(written), .written = std::string(written), .value = {}, .place = Place()};
     if (equals == absl::string_view::npos || setting.name.empty()) {
-      return Wrong(absl::StrCat("\"", EscapeName(rest_.substr(0, 40)),
-                                "\" is not NAME = VALUE, such as node-id = 1"));
+      return Wrong(absl::StrCat(ShownRest(), " is not NAME = VALUE, such as ",
+                                is_environment_ ? "LOCKD_ENDPOINTS=node1:7420" : "node-id = 1"));
     }
     rest_.remove_prefix(equals + 1);
     setting.is_quoted = QuoteAt(Trimmed(rest_)) != nullptr;
     comment_ = "";
-    absl::StatusOr<std::string> value = ReadValue();
+    // The value of a job's variable may start with [ or #.
+    const bool is_literal = is_environment_ && setting.name != "endpoints" && !setting.is_quoted;
+    absl::StatusOr<std::string> value = is_literal ? std::string(TakeBare(false)) : ReadValue();
     if (!value.ok()) return value.status();
     NoteComment();
     setting.comment = std::string(comment_);
@@ -194,8 +202,8 @@ class ConfigReader {
       }
       if (!is_separated) {
         return Wrong(absl::StrCat(
-            "\"", EscapeName(rest_.substr(0, 40)),
-            "\" is unexpected after the value; quote the whole value, or start a comment with #"));
+            ShownRest(),
+            " is unexpected after the value; quote the whole value, or start a comment with #"));
       }
       absl::StatusOr<std::string> item =
           QuoteAt(rest_) != nullptr ? TakeQuoted() : std::string(TakeBare(/*is_in_list=*/true));
@@ -248,6 +256,7 @@ class ConfigReader {
   }
 
   const absl::string_view path_;
+  const bool is_environment_;
   const std::vector<absl::string_view> lines_;
   size_t line_ = 0;
   size_t begin_ = 0;  // the first line of the current setting, which may span several lines
@@ -255,15 +264,27 @@ class ConfigReader {
   absl::string_view comment_;  // see FileSetting::comment
 };
 
-}  // namespace
-
-absl::StatusOr<std::vector<FileSetting>> ParseConfigText(absl::string_view path,
-                                                         absl::string_view text) {
+absl::StatusOr<std::vector<FileSetting>> ParseSettings(absl::string_view path,
+                                                       absl::string_view text,
+                                                       bool is_environment) {
   const std::string plain = PlainText(text);
   if (absl::StrContains(plain, '\0')) {
     return absl::InvalidArgumentError(absl::StrCat(path, ": is not a text file"));
   }
-  return ConfigReader(path, plain).Read();
+  return ConfigReader(path, plain, is_environment).Read();
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<FileSetting>> ParseConfigText(absl::string_view path,
+                                                         absl::string_view text) {
+  return ParseSettings(path, text, /*is_environment=*/false);
+}
+
+absl::StatusOr<std::vector<FileSetting>> LoadEnvironmentFile(const std::string& path) {
+  const absl::StatusOr<std::string> text = ReadSmallFile("environment file", path);
+  if (!text.ok()) return text.status();
+  return ParseSettings(path, *text, /*is_environment=*/true);
 }
 
 absl::StatusOr<std::vector<FileSetting>> LoadConfigFile(const std::string& path) {

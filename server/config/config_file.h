@@ -10,7 +10,7 @@
 // no-break spaces of text pasted from a web page. `NODE_ID`, `--node-id` and `LOCKD_NODE_ID` all
 // mean `node-id`. The section headers [lockd] and [default] are ignored.
 //
-// Threading: pure value (LoadConfigFile reads the file).
+// Threading: pure value (the Load functions read the file).
 #ifndef LOCKD_SERVER_CONFIG_CONFIG_FILE_H_
 #define LOCKD_SERVER_CONFIG_CONFIG_FILE_H_
 
@@ -37,6 +37,10 @@ struct FileSetting {
 [[nodiscard]] absl::StatusOr<std::vector<FileSetting>> ParseConfigText(absl::string_view path,
                                                                        absl::string_view text);
 [[nodiscard]] absl::StatusOr<std::vector<FileSetting>> LoadConfigFile(const std::string& path);
+
+// The same for a file of environment variables. A line may start with `export`. Errors quote no
+// text, because such a file may contain secrets.
+[[nodiscard]] absl::StatusOr<std::vector<FileSetting>> LoadEnvironmentFile(const std::string& path);
 
 // Returns `value`, quoted if necessary, so that it can be written after `name = `. If `value`
 // contains control characters, the result is only for display: the parser does not decode their

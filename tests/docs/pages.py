@@ -23,7 +23,7 @@ from pathlib import Path
 INTERRUPT = "^C"
 ELLIPSIS = "..."
 # tests/deployment/systemd runs this part of a crontab line.
-READ_JOBS_ENV = "set -a; . /etc/lockd/jobs.env; "
+READ_JOBS_ENV = " --env-file /etc/lockd/jobs.env"
 # Fencing tokens and session ids.
 ID = re.compile(r"\b\d{15,}\b")
 # What differs between runs. Counts and exit statuses do not, so they are compared.
@@ -83,7 +83,7 @@ class Example:
             program = "python3" if language == "python" else "bash -e"
             self.steps.append(Step("", f"{program} {name} >{name}.log 2>&1 || {{ cat {name}.log; echo failed; }}", -1))
         elif language == "crontab":
-            self.cron_commands += [line.split(None, 5)[5].removeprefix(READ_JOBS_ENV).replace("\\%", "%")
+            self.cron_commands += [line.split(None, 5)[5].replace(READ_JOBS_ENV, "").replace("\\%", "%")
                                    for line in lines if not re.match(r"\w+=|#|$", line)]
         else:
             raise ValueError(f"{place}: the test cannot run this block; mark it as tests/docs/pages.py describes")

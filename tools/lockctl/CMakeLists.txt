@@ -1,6 +1,6 @@
 # All but main, so that tests reach it.
 lockd_library(lockd_lockctl
-  SOURCES call.cc command.cc command_line.cc stop_signals.cc
+  SOURCES call.cc command.cc command_line.cc env_file.cc stop_signals.cc
     commands/election_command.cc commands/health_command.cc commands/held_command.cc commands/leader_command.cc
     commands/lock_command.cc commands/member_command.cc commands/policy_command.cc commands/read_command.cc
     commands/settings_command.cc commands/shell_line.cc commands/top_command.cc commands/unlock_command.cc
@@ -15,7 +15,7 @@ lockd_library(lockd_lockctl
     view/lock_list.cc view/lock_view.cc view/render.cc view/start_line.cc view/table.cc view/top_view.cc
     view/policy_review.cc view/unlock_view.cc
     watch/event_view.cc watch/leader_changes.cc watch/watch_command.cc
-  DEPS lockd_cli lockd_policy_file lockd_snapshot_file absl::cleanup absl::time nlohmann_json::nlohmann_json)
+  DEPS lockd_cli lockd_config_file lockd_policy_file lockd_snapshot_file absl::cleanup absl::time nlohmann_json::nlohmann_json)
 target_compile_definitions(lockd_lockctl PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
 lockd_seldom_run(lockd_lockctl)
 

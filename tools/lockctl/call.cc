@@ -24,6 +24,7 @@ std::string ConnectionFlags(const Arguments& arguments) {
   const auto add = [&](const char* flag, const std::string& used, const std::string& inherited) {
     if (used != inherited) absl::StrAppend(&flags, " ", ForShell({flag, used}));
   };
+  add("--env-file", arguments.env_file.value_or(""), "");
   const TlsOptions& tls = arguments.client.tls;
   const TlsOptions inherited_tls = TlsFrom();
   add("--endpoints", absl::StrJoin(arguments.client.endpoints, ","),

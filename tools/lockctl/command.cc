@@ -26,6 +26,13 @@ std::string Command::Complete(const std::optional<std::vector<std::string>>& /*p
 
 void AddCommonFlags(CLI::App& app, Arguments* arguments, const std::string& json_help) {
   cli::AddClientFlags(app, &arguments->client);
+  cli::AddText(app, "--env-file", "FILE",
+               "read LOCKD_ENDPOINTS and other variables from FILE; flags override them",
+               [arguments](const std::string& path) {
+                 arguments->env_file = path;
+                 return "";
+               })
+      ->group(kConnectionGroup);
   app.add_flag("--json", arguments->json, json_help);
   cli::AddDuration(app, "--timeout", &arguments->read.timeout, {1, kDayMs},
                    "how long to wait for a reply from the cluster (not for a lock); default 5s, "

@@ -28,6 +28,7 @@ struct Arguments {
   ReadOptions read{.timeout = std::chrono::seconds(5)};
   bool has_timeout = false;  // whether the command line has --timeout
   bool json = false;
+  std::optional<std::string> env_file{};
 };
 
 // Returns the options for renewing or releasing a lease. Without --timeout, the call keeps trying

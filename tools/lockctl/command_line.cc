@@ -34,6 +34,7 @@
 #include "tools/lockctl/commands/top_command.h"
 #include "tools/lockctl/commands/unlock_command.h"
 #include "tools/lockctl/commands/usage_command.h"
+#include "tools/lockctl/env_file.h"
 #include "tools/lockctl/lease/lease_command.h"
 #include "tools/lockctl/snapshot/snapshot_command.h"
 #include "tools/lockctl/watch/watch_command.h"
@@ -363,6 +364,9 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
     return cli::Mistake(
         app, absl::StrCat("a subcommand is required: ", absl::StrJoin(names, ", "), " or ", last));
   }
+  const absl::Status applied =
+      arguments.env_file ? ApplyEnvFile(*arguments.env_file) : absl::OkStatus();
+  if (!applied.ok()) return cli::Mistake(app, absl::StrCat("--env-file: ", applied.message()));
   ending = cli::CompleteClientOptions(app, &arguments.client);
   if (ending.has_value()) return *std::move(ending);
 
