@@ -110,12 +110,12 @@ stage_model() {
   tests/model/check.py
 }
 
-# simulate OFFSET COUNT: runs 6 x COUNT seeds with random faults, and COUNT of each range that tests availability.
+# simulate OFFSET COUNT: runs 6 x COUNT seeds with random faults, and COUNT of each further range.
 # A range has a billion seeds, and docs/internals/simulator.md describes them.
 seed_offsets=900000000
 simulate() {
   local range first seeds
-  for range in 0 1 2 3 4; do
+  for range in 0 1 2 3 4 5; do
     first=$((range * 1000000000 + $1))
     seeds=$first..$((first + $2 * (range == 0 ? 6 : 1) - 1))
     say "sim --seeds $seeds"
@@ -123,7 +123,7 @@ simulate() {
   done
 }
 
-# Twenty seeds that follow from the commit, so that a run can be repeated.
+# 22 seeds that follow from the commit, so that a run can be repeated.
 stage_simulation() {
   local commit
   commit=$(git rev-parse HEAD)

@@ -135,7 +135,22 @@ void WarnOfUnknownPeers(storage::FileSystem* file_system, const Config& config,
                                 "member add"));
 }
 
+void WarnOfLateJoin(storage::FileSystem* file_system, const Config& config, const Origin& origin) {
+  if (origin.founders.size() != 1 || origin.is_restored) return;
+  const std::optional<node::MemberHistory> members =
+      ReadMemberHistory(file_system, config.data_dir, origin).value_or(std::nullopt);
+  if (members && node::WasAlwaysAlone(*members))
+    LogWarning(node::StrayRefusal(config.node_id, /*has_join_flag=*/true));
+}
+
 }  // namespace
+
+void WarnIfFoundingAlone(const Origin& origin) {
+  if (origin.founders.size() != 1 || origin.founders.front().node_id == NodeId{1}) return;
+  LogWarning(absl::StrCat("node ", origin.founders.front().node_id,
+                          " forms a new cluster alone; to add it to an existing cluster, start it "
+                          "with --join and an empty data directory"));
+}
 
 void WarnOfIgnoredLimits(const state::Settings& configured, const state::Settings& in_force) {
   for (const InitialLimit& limit : kInitialLimits) {
@@ -148,12 +163,14 @@ void WarnOfIgnoredLimits(const state::Settings& configured, const state::Setting
 void WarnOfIgnoredSettings(const Config& config) {
   storage::PosixFileSystem file_system;
   const absl::StatusOr<Origin> origin = ReadMembersFile(&file_system, config.data_dir);
+  if (absl::IsNotFound(origin.status())) WarnIfFoundingAlone(OriginOf(config));
   if (!origin.ok() && !config.join) return;
   // Only a replay of the whole log would show the limits that are in force.
   for (const InitialLimit& limit : kInitialLimits) {
     if (limit.IsSetIn(config.settings)) LogWarning(limit.Warning(config.settings));
   }
   if (origin.ok() && config.peers_given) WarnOfUnknownPeers(&file_system, config, *origin);
+  if (origin.ok() && config.join) WarnOfLateJoin(&file_system, config, *origin);
 }
 
 }  // namespace lockd

@@ -405,6 +405,7 @@ absl::Status Server::ListenForApi(const DescriptorBudget& descriptors) {
     const node::Node& node = runner_->node();
     return node.is_serving() ? SIZE_MAX : share / std::max<size_t>(node.peers().size(), 1);
   };
+  options.cluster_id = [this] { return runner_->cluster_id(); };
   options.cluster_info = [this] {
     const node::Node& node = runner_->node();
     return api::ClusterInfo{.id = node.database().cluster_id(),
@@ -428,7 +429,8 @@ absl::StatusOr<Origin> Server::StartingOrigin(const storage::OpenedLog& opened,
       return storage::MakeFailure(storage::Failure::kWriteFailed, status.message());
     }
     if (!status.ok()) return status;
-  } else if (config_.join && !origin->joins()) {
+    WarnIfFoundingAlone(*origin);
+  } else if (config_.join && (origin->founders.size() > 1 || origin->is_restored)) {
     LogInfo("--join is ignored: this directory already belongs to an initial member of a cluster");
   } else if (config_.peers_given && origin->founders != config_.peers) {
     LogInfo(absl::StrCat(
@@ -456,6 +458,7 @@ node::NodeOptions Server::MakeNodeOptions(const storage::OpenedStorage& opened,
   options.is_restored = origin.is_restored;
   if (origin.is_restored && options.cluster_id.is_zero()) options.restored_from = opened.snapshot;
   options.joins = origin.joins();
+  options.has_join_flag = config_.join.has_value();
   options.bootstrap_members = std::move(origin.founders);
   if (config_.peers_given) options.address_hints = config_.peers;
   options.contact_address = std::move(origin.contact_address);

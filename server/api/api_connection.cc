@@ -56,6 +56,19 @@ std::optional<http::Response> CheckArrival(const http::Request& request, const R
                        "with a time after this response's Lockd-Time");
 }
 
+std::optional<http::Response> CheckCluster(const http::Request& request, ClusterId own) {
+  if (request.cluster.empty() || request.cluster == absl::StrCat(own)) return std::nullopt;
+  return ErrorResponse(503, "unavailable",
+                       own.is_zero() ? "this node belongs to no cluster; its /health has the reason"
+                                     : absl::StrCat("this node belongs to another cluster (", own,
+                                                    ") than the header Lockd-Cluster names"));
+}
+
+http::Headers WithCluster(http::Headers headers, ClusterId own) {
+  if (!own.is_zero()) headers.emplace_back("Lockd-Cluster", absl::StrCat(own));
+  return headers;
+}
+
 bool ExpectsContinue(const http::Request& request) {
   return absl::EqualsIgnoreCase(request.expect, "100-continue");
 }
@@ -155,6 +168,7 @@ asio::awaitable<bool> ApiConnection::ServeRequest() {
   if (!is_open || !channel_.IsStillTrusted()) co_return false;
   is_busy_ = true;
   if (parser.refusal()) refusal = ErrorResponse(*parser.refusal());
+  if (!refusal) refusal = CheckCluster(request, options_.cluster_id());
   if (!refusal) refusal = CheckArrival(request, route_);
   std::optional<http::Response> response = std::move(refusal);
   if (response) {
@@ -214,7 +228,7 @@ asio::awaitable<bool> ApiConnection::WriteEvents(const http::Request* request, s
   std::string bytes;
   if (!std::exchange(is_streaming_, true)) {
     options_.metrics->CountRequest(route_.name, 200);
-    bytes = http::StreamHead(*request);
+    bytes = http::StreamHead(*request, WithCluster({}, options_.cluster_id()));
   }
   if (has_body) bytes += http::StreamPart(*request, std::move(events));
   const bool is_sent = co_await Write(std::move(bytes));
@@ -239,7 +253,8 @@ asio::awaitable<bool> ApiConnection::Respond(const RequestParser* parser, http::
       is_turned_away_ || is_dropped_ || link_state_.is_over_quota || response.status == 401;
   const bool keeps_alive = request.keeps_alive && parser->is_whole() && !is_unwanted &&
                            !is_stopping_ && !has_hung_up_ && !has_responded_early_;
-  http::Headers headers = ErrorHeaders(response.status, request, route_);
+  http::Headers headers =
+      WithCluster(ErrorHeaders(response.status, request, route_), options_.cluster_id());
   if (route_.traffic == Traffic::kAcquire)
     headers.emplace_back("Lockd-Time", absl::StrCat(WallMs()));
   std::string bytes =

@@ -289,9 +289,13 @@ absl::Status Knobs::SettleOne(Knob& knob, const std::vector<FileSetting>& file) 
     knob.place = knob.variable;
     knob.prefix = knob.place;
     if (!knob.in_file.empty() && knob.in_file != text) {
-      warnings_.push_back(
-          absl::StrCat(line->place, ": ", knob.name, " = ", QuoteSetting(knob.in_file),
-                       " is overridden by the variable ", knob.variable, "=", QuoteSetting(text)));
+      // Either value may be the key itself instead of its path.
+      const auto shown = [&knob](const std::string& value) {
+        return knob.name == "key" ? "..." : QuoteSetting(value);
+      };
+      warnings_.push_back(absl::StrCat(line->place, ": ", knob.name, " = ", shown(knob.in_file),
+                                       " is overridden by the variable ", knob.variable, "=",
+                                       shown(text)));
     }
   } else if (line != file.end() && !line->value.empty()) {
     text = line->value;

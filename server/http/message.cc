@@ -152,7 +152,8 @@ void RequestParser::CopyHead() {
               .forwarded_prefix = std::string(message["X-Forwarded-Prefix"]),
               .expect = std::string(message[field::expect]),
               .last_event_id = std::string(message["Last-Event-ID"]),
-              .not_after = std::string(message["Lockd-Not-After"])};
+              .not_after = std::string(message["Lockd-Not-After"]),
+              .cluster = std::string(message["Lockd-Cluster"])};
   for (const auto& header : message) {
     if (header.name() == field::host) request_.hosts.emplace_back(header.value());
     if (header.name() != field::transfer_encoding) continue;
@@ -213,8 +214,9 @@ std::string ContinueBytes() {
   return Serialized(head);
 }
 
-std::string StreamHead(const Request& request) {
+std::string StreamHead(const Request& request, const Headers& headers) {
   ResponseHead head = CommonHead(200, "text/event-stream");
+  for (const auto& [name, value] : headers) head.set(name, value);
   head.set("X-Accel-Buffering", "no");  // nginx then passes each event on at once
   head.set(beast_http::field::connection, "close");
   if (request.is_http_1_1) head.set(beast_http::field::transfer_encoding, "chunked");

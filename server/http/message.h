@@ -32,6 +32,7 @@ struct Request {
   std::string expect{};
   std::string last_event_id{};
   std::string not_after{};
+  std::string cluster{};
   std::string body{};
 };
 
@@ -83,7 +84,7 @@ using Headers = std::vector<std::pair<const char*, std::string>>;
 // These return the parts of a stream of server-sent events, which is the last response of its
 // connection. It is chunked from HTTP/1.1 on, because some clients otherwise wait for a full buffer.
 // `events` must not be empty.
-[[nodiscard]] std::string StreamHead(const Request& request);
+[[nodiscard]] std::string StreamHead(const Request& request, const Headers& headers = {});
 [[nodiscard]] std::string StreamPart(const Request& request, std::string events);
 [[nodiscard]] std::string StreamEnd(const Request& request);
 

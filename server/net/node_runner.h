@@ -17,6 +17,7 @@
 #ifndef LOCKD_SERVER_NET_NODE_RUNNER_H_
 #define LOCKD_SERVER_NET_NODE_RUNNER_H_
 
+#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
@@ -117,6 +118,8 @@ class NodeRunner {
   // The clock of all LocalTime in this process.
   [[nodiscard]] static LocalTime Now();
   [[nodiscard]] static WallTime WallNow();
+  // Returns the id that the node announces to clients, or zero. Any thread may call it.
+  [[nodiscard]] ClusterId cluster_id() const { return cluster_id_; }
 
  private:
   void StartTls();
@@ -185,6 +188,7 @@ class NodeRunner {
   node::NodeActions actions_;  // of the last turn
   // In the order in which the node said it, closes included, so that none overtakes another.
   std::deque<node::ClientOutput> owed_;
+  std::atomic<ClusterId> cluster_id_;
   bool is_sending_on_ = false;  // the next round is posted
 
   std::function<void()> on_stopped_;  // set while the node is stopping

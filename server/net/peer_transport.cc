@@ -27,6 +27,11 @@ bool IsImpostor(const tls::TlsPeer* peer, const FrameView& frame) {
          hello.node_id() != peer->node_id();
 }
 
+std::string Describe(const node::PeerDial& dial, const error_code& error) {
+  const bool is_tls = error == asio::error::connection_aborted;  // See NodeDialer::Secure.
+  return absl::StrCat(dial.address, ": ", is_tls ? "the TLS handshake failed" : error.message());
+}
+
 }  // namespace
 
 PeerTransport::PeerTransport(asio::io_context* io, const PeerLimits& limits, node::Node* node,
@@ -52,8 +57,9 @@ void PeerTransport::Dial(const node::PeerDial& dial) {
                                    handshakes_, RulesFor(dial.peer));
   route.dialer->set_rounds(node::DialRoundsFor(limits_.dial_ms_max));
   route.dialer->Start(*address, route.avoided,
-                      [this, peer = dial.peer](const error_code& error, SecuredSocket socket) {
-                        OnDialled(peer, error, std::move(socket));
+                      [this, dial](const error_code& error, SecuredSocket socket) {
+                        if (error) node_->OnPeerDialError(dial.peer, Describe(dial, error));
+                        OnDialled(dial.peer, error, std::move(socket));
                       });
 }
 

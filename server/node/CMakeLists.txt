@@ -41,6 +41,7 @@ lockd_library(lockd_node
     health/leader_watch.cc
     health/limit_problems.cc
     health/member_liveness.cc
+    health/one_way_links.cc
     health/slow_disk.cc
     peers/address_book.cc
     peers/configurations.cc

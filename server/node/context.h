@@ -65,6 +65,7 @@ struct NodeContext {
   // Leadership is on its way to another node (replication/hand_over.h), on which clients wait.
   bool is_handing_over = false;
   bool is_stopping = false;
+  bool is_stray = false;  // See peers/peers.h. Once set, it stays set.
 
   // Installs `loaded`, which is the state after the entry `base`. Returns the previous database.
   std::unique_ptr<state::LockDatabase> ReplaceDatabase(std::unique_ptr<state::LockDatabase> loaded,

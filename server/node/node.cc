@@ -201,6 +201,9 @@ void Node::OnPeerRefused(NodeId peer) {
 void Node::OnPeerUnreachable(NodeId peer) {
   impl_->peers.links().OnUnreachable(peer);
 }
+void Node::OnPeerDialError(NodeId peer, std::string error) {
+  impl_->health.one_way_links().OnDialError(peer, std::move(error));
+}
 size_t Node::PeerFrameBytesMax(PeerLinkId link) const {
   return impl_->peers.links().FrameBytesMax(link);
 }
@@ -287,6 +290,9 @@ uint64_t Node::digest_alarms() const {
 }
 bool Node::is_forming() const {
   return impl_->peers.formation().is_forming();
+}
+ClusterId Node::announced_cluster_id() const {
+  return impl_->peers.announced_cluster_id();
 }
 bool Node::is_serving() const {
   return impl_->context.is_serving;

@@ -92,6 +92,8 @@ class Node {
   void OnPeerRefused(NodeId peer);
   // No answer in time, or no such name: this says nothing about its process.
   void OnPeerUnreachable(NodeId peer);
+  // Explains either failure to operators.
+  void OnPeerDialError(NodeId peer, std::string error);
   // `lacks_certificate`: this node has TLS, but the link is plain, as `--tls optional` allows.
   void OnPeerAccepted(PeerLinkId link, bool lacks_certificate = false);
   void OnPeerFrame(PeerLinkId link, const FrameView& frame);
@@ -152,6 +154,7 @@ class Node {
   [[nodiscard]] uint64_t digest_alarms() const;
   // Has not been part of a cluster yet: takes no part in elections and acknowledges nothing.
   [[nodiscard]] bool is_forming() const;
+  [[nodiscard]] ClusterId announced_cluster_id() const;  // See peers/peers.h.
   // Leads, and answers requests: all that was committed before its election is applied.
   [[nodiscard]] bool is_serving() const;
   // Cluster time that was held back so far, by a stall, an outage or a pause.

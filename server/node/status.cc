@@ -17,7 +17,7 @@ constexpr uint64_t kDigestInstructions = 1'000'000;
 
 const char* RoleName(const NodeContext& context, const Formation& formation) {
   if (context.is_loading) return "loading";
-  if (formation.is_forming() || !formation.participates()) return "forming";
+  if (formation.is_forming() || !formation.participates() || context.is_stray) return "forming";
   switch (context.raft->role()) {
     case raft::Role::kFollower:
       return "follower";
@@ -58,7 +58,7 @@ void StatusRequests::On(const RequestRef& request, const pb::StatusRequest& /*wi
   FillMetrics(metrics, &status);
   status.set_node_id(context_.options.node_id.value());
   status.set_role(RoleName(context_, peers_.formation()));
-  status.set_leader_id(raft.leader_id().value());
+  if (!context_.is_stray) status.set_leader_id(raft.leader_id().value());
   // The difference of two digests would confirm a guess of what was locked between them.
   if (clients_.links().CallerOf(request.connection).rights().Allow(Verb::kRead)) {
     // Computing the digest hashes the records that have changed recently.
@@ -70,10 +70,10 @@ void StatusRequests::On(const RequestRef& request, const pb::StatusRequest& /*wi
   }
   status.set_version(context_.options.version);
   status.set_client_address(context_.options.client_address);
-  status.set_cluster_id(peers_.formation().cluster_id().value());
+  status.set_cluster_id(peers_.announced_cluster_id().value());
   status.set_cluster_name(context_.options.cluster_name);
   status.set_disk_is_low(health_.disk_space().is_low());
-  peers_.FillMembers(status.mutable_members());
+  if (!context_.is_stray) peers_.FillMembers(status.mutable_members());
   health_.Fill(&status);
   for (const std::string& notice : feature_levels_.Notices()) status.add_notices(notice);
   if (database.has_policy() && (context_.options.peer_features & kPeerFeatureOnlyTls) == 0) {

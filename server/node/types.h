@@ -82,6 +82,7 @@ struct NodeOptions {
   std::optional<raft::SnapshotId> restored_from;
   // The directory was made to join a cluster: there are no bootstrap members.
   bool joins = false;
+  bool has_join_flag = false;  // in this run, whatever the directory was made for
   // host:port where the other nodes reach a member of it, to be asked as long as this node knows
   // nobody; may be empty when it has joined before.
   std::string contact_address;

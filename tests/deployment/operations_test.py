@@ -158,7 +158,7 @@ class Operator(HostsTest):
         self.assertLessEqual(steps, collections.Counter(STEPS_MAX))
         self.desk.run("systemctl stop prometheus")
         for step in (self.try_on_one_machine, self.change_policy, self.look_around, self.free_a_lock, self.back_up, self.revoke,
-                     self.run_the_ci_recipe, self.run_the_lease_recipe, self.recover_from_lockout, self.upgrade,
+                     self.run_the_ci_recipe, self.run_the_lease_recipe, self.recover_from_lockout, self.restart, self.upgrade,
                      self.replace_a_node, self.hand_over_the_service, self.replace_the_ca, self.salvage):
             self.follow(step)
         self.assertFalse(self.not_run, "the test does not run these blocks")
@@ -277,8 +277,6 @@ class Operator(HostsTest):
             self.paste("backups", "enable --now lockd\n", node)
         self.wait_for_voters(3)
         self.assertNotEqual(self.lock("kept")["status"], "free")
-        for host in self.job_hosts:
-            self.type("systemctl restart lockctl-elect", host)
         self.type(re.search(r"lockctl unlock .*", report)[0])
         self.assertGreater(self.take_token("kept"), last)
         self.expect_elections(2)
@@ -361,22 +359,26 @@ class Operator(HostsTest):
         self.assertIn("revoked", self.desk.attempt(with_stolen)[1])
         self.desk.run("lockctl get billing/1 --certificate tls/billing-1.crt --key tls/billing-1.key")
 
+    def restart(self):
+        self.assertEqual(self.paste("deployment", "stopped at").count("3 of 3 voters"), 3)
+
     def run_the_ci_recipe(self):
-        """As on GitHub's runner, each step has its own shell, with the variables that earlier steps wrote to GITHUB_ENV."""
+        """As on GitHub's runner, each step has its own shell."""
         host = self.job_hosts[0]
         steps = re.findall(r"run: (?:>-\n)?(.*\n(?: {10}.*\n)*)", self.block("recipes", "runs-on"))
-        self.assertEqual(len(steps), 6)
-        write_program(host, "/usr/local/bin/make", 'test "$2" != TOKEN= && lockctl get jobs/deploy | grep "${2#TOKEN=}"')
-        host.run("useradd --create-home --groups jobs runner; runuser -u runner touch ~runner/env")
+        self.assertEqual(len(steps), 5)
+        write_program(host, "/usr/local/bin/make",
+                      'test "$2" != TOKEN= && lockctl --env-file /etc/lockd/jobs.env get jobs/deploy | grep "${2#TOKEN=}"')
+        host.run("useradd --create-home --groups jobs runner")
         for step in steps:
-            host.run("runuser -u runner -- env RUNNER_TEMP=~runner GITHUB_ENV=~runner/env GITHUB_RUN_ID=1 "
-                     f"$(cat ~runner/env) bash -ec {shlex.quote(' '.join(step.split()))}")
+            host.run("runuser -u runner -- env RUNNER_TEMP=~runner GITHUB_RUN_ID=1 "
+                     f"bash -ec {shlex.quote(' '.join(step.split()))}")
         self.assertEqual(self.lock("jobs/deploy")["status"], "free")
 
     def run_the_lease_recipe(self):
         host = self.job_hosts[0]
         host.path("/etc/systemd/system/reindex.service").write_text(self.block("recipes", "ExecStartPre"))
-        write_program(host, "/usr/local/bin/fetch-documents", "lockctl get jobs/search-index --json >~/seen")
+        write_program(host, "/usr/local/bin/fetch-documents", "lockctl --env-file /etc/lockd/jobs.env get jobs/search-index --json >~/seen")
         write_program(host, "/usr/local/bin/build-index", "touch ~/building; exit $(cat ~/status)")
         host.run("mkfifo ~jobs/status")
         for status, is_revoked, result in ((0, False, "success"), (1, False, "exit-code"), (0, True, "exit-code")):

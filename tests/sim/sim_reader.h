@@ -43,6 +43,8 @@ class SimReader : public Host {
 
   SimReader(Scheduler* scheduler, SimNetwork* network, Options options);
 
+  [[nodiscard]] HostId host() const { return options_.host; }
+
   void Start();
   void Stop() { is_on_ = false; }
 

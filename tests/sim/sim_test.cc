@@ -6,6 +6,7 @@
 
 #include "tests/sim/failing_seed.h"
 #include "tests/sim/gone_callers.h"
+#include "tests/sim/grown_cluster.h"
 #include "tests/sim/lasting_fault.h"
 #include "tests/sim/single_faults.h"
 
@@ -47,6 +48,10 @@ TEST(Simulation, SlowNoLockStaysWithACallerThatIsGone) {
   EXPECT_GT(sum.grants, 1'000u);
   EXPECT_GT(sum.marks[static_cast<size_t>(Reach::kAbsentWaiterReturns)], 0u);
   EXPECT_GT(sum.marks[static_cast<size_t>(Reach::kClientLossByOwnDeadline)], 0u);
+}
+
+TEST(Simulation, SlowAMemberWithAnEmptyDiskServesNoClient) {
+  for (uint64_t i = 0; i < 12; ++i) EXPECT_GT(RunSeed(GrownCluster::kFirstSeed + i).grants, 50u);
 }
 
 // A fault that no run ever sees proves nothing.

@@ -16,6 +16,7 @@
 #include "tests/sim/convergence.h"
 #include "tests/sim/fault_injector.h"
 #include "tests/sim/gone_callers.h"
+#include "tests/sim/grown_cluster.h"
 #include "tests/sim/lasting_fault.h"
 #include "tests/sim/ledgers.h"
 #include "tests/sim/log_checker.h"
@@ -39,6 +40,7 @@ constexpr Time kFormationTime = 10 * kSeconds;
 constexpr Time kClocksMinute = 61 * kSeconds;
 
 Swarm SwarmOfSeed(Random* random, uint64_t seed) {
+  if (seed >= GrownCluster::kFirstSeed) return GrownCluster::SwarmOf(seed);
   if (seed >= GoneCallers::kFirstSeed) return GoneCallers::SwarmOf(seed);
   if (seed >= SingleFaults::kFirstSeed) return SingleFaults::SwarmOf(seed);
   return seed >= LastingFault::kFirstSeed ? LastingFault::SwarmOf(seed) : Swarm::Draw(random, seed);
@@ -346,8 +348,10 @@ SimReport Simulation::Run() {
     lasting_fault_.emplace(Parts(), options_.seed).Demand();
   } else if (options_.seed < GoneCallers::kFirstSeed) {
     SingleFaults(Parts(), options_.seed).Demand();
-  } else {
+  } else if (options_.seed < GrownCluster::kFirstSeed) {
     GoneCallers(Parts(), http_callers_, *stranger_, callers_).Demand();
+  } else {
+    GrownCluster(Parts(), *stranger_, reader_->host()).Demand();
   }
   injector_->Stop();
   faults_.set_on(false);
@@ -490,7 +494,8 @@ void Simulation::BeginEra(const Backup& backup) {
 void Simulation::AfterTurn(const SimNode& node) {
   // What begins anew on a wiped disk is not the member that the ledgers know.
   if (!node.is_wiped()) ledgers().AfterTurn(node);
-  log().AfterTurn(node);
+  const bool founds_another = node.is_wiped() && swarm_.nodes == 1 && node.node_id() == NodeId{1};
+  if (!founds_another) log().AfterTurn(node);
   CheckFeatureLevel();
   if (options_.progress != nullptr) {
     *options_.progress = {faults_.occasions(), operations_, scheduler_.now()};

@@ -27,8 +27,11 @@ bool KnowsLeader(const NodeReport& report) {
 // leader counts as missing only if the cluster has one.
 std::string WhyMissing(const NodeReport& report, bool has_leader) {
   if (!report.status.ok()) return std::string(report.status.status().message());
-  const bool is_lost = has_leader && report.status->leader_id.is_zero();
-  return is_lost ? absl::StrCat(report.status->role, ", knows no leader") : "";
+  if (!has_leader) return "";
+  if (!KnowsLeader(report)) return absl::StrCat(report.status->role, ", knows no leader");
+  const std::vector<NodeProblem>& problems = report.status->problems;
+  const auto cut_off = std::ranges::find(problems, std::string("no_leader"), &NodeProblem::code);
+  return cut_off == problems.end() ? "" : cut_off->message;
 }
 
 // "node 3 (127.0.0.1:7440: Connection refused)"
@@ -154,7 +157,9 @@ Health HealthOf(const std::vector<NodeReport>& reports, const absl::Status& read
     const auto report = std::find_if(reports.begin(), reports.end(), [&](const NodeReport& one) {
       return one.node_id == member.node_id;
     });
-    const std::string why = report == reports.end() ? "no answer" : WhyMissing(*report, has_leader);
+    std::string why = report == reports.end() ? "no answer" : WhyMissing(*report, has_leader);
+    if (why.empty() && has_leader && member.liveness == Liveness::kDown)
+      why = "the leader does not hear it";
     if (!why.empty()) health.missing.push_back({member.node_id, member.client_address, why});
   }
   const std::string count =

@@ -152,6 +152,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} and one of its peers reject each other ({{ $labels.code }})"
           runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-nodes-belong-to-different-clusters
+      - alert: LockdPeerUnreachable
+        expr: lockd_problem{code="peer_unreachable"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot send to a peer that reaches it"
+          runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-member-is-down
       - alert: LockdPartialPartition
         expr: |
           lockd_problem{code="member_down"} == 1

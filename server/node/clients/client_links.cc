@@ -92,12 +92,14 @@ void ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameVi
                         kProtocolVersionMax));
     return;
   }
-  const ClusterId cluster_id = peers_.formation().cluster_id();
+  const ClusterId cluster_id = peers_.announced_cluster_id();
   if (hello.cluster_id() != 0 && cluster_id.is_zero()) {
     // It may yet become a node of another cluster, and would then call the client's session ended.
     Refuse(id, pb::ERROR_CODE_UNAVAILABLE,
-           absl::StrCat("this node belongs to no cluster yet, but the client expects ",
-                        hello.cluster_id()));
+           context_.is_stray
+               ? peers_.sole_voter_refusal()
+               : absl::StrCat("this node belongs to no cluster yet, but the client expects ",
+                              hello.cluster_id()));
     return;
   }
   if (hello.cluster_id() != 0 && ClusterId{hello.cluster_id()} != cluster_id) {
@@ -166,7 +168,7 @@ void ClientLinks::SendHello(ConnectionId id, uint32_t request_id, uint32_t versi
   answer.set_magic(kClientMagic);
   answer.set_version(version);
   answer.set_features(features);
-  answer.set_cluster_id(peers_.formation().cluster_id().value());
+  answer.set_cluster_id(peers_.announced_cluster_id().value());
   answer.set_node_id(context_.options.node_id.value());
   answer.set_frame_bytes_max(kClientFrameBytesMax);
   answer.set_requests_in_flight_max(context_.options.requests_in_flight_max);
@@ -410,7 +412,8 @@ void ClientLinks::ReplyError(const RequestRef& request, pb::ErrorCode code,
 
 void ClientLinks::FillLeaderHint(pb::LeaderHint* hint) const {
   const NodeId leader = context_.raft->leader_id();
-  if (leader.is_zero() || (leader == context_.options.node_id && !context_.is_serving)) return;
+  if (leader.is_zero() || context_.is_stray) return;
+  if (leader == context_.options.node_id && !context_.is_serving) return;
   hint->set_node_id(leader.value());
   hint->set_client_address(peers_.formation().ClientAddressOf(leader));
 }
@@ -421,6 +424,8 @@ void ClientLinks::ReplyNotServing(const RequestRef& request) {
   const uint32_t retry_after_ms = context_.options.retry_after_ms;
   if (context_.is_stopping) {
     ReplyError(request, pb::ERROR_CODE_UNAVAILABLE, "this node is stopping", retry_after_ms);
+  } else if (context_.is_stray) {
+    ReplyError(request, pb::ERROR_CODE_UNAVAILABLE, peers_.sole_voter_refusal(), retry_after_ms);
   } else if (context_.is_loading) {
     ReplyError(request, pb::ERROR_CODE_UNAVAILABLE, "this node is loading its state",
                retry_after_ms);

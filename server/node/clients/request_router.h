@@ -125,6 +125,8 @@ class RequestRouter {
       request.is_counted = keep_alives_.Has(SessionId{wire.session_id()});
     }
     if (!Begin(request)) return;
+    if (!std::is_same_v<Request, pb::StatusRequest> && context_.is_stray) [[unlikely]]
+      return links_.ReplyNotServing(request);
     if constexpr (std::is_same_v<Request, pb::AcquireRequest>) {
       if (RefuseIfOversized(request, wire)) return;
     } else if constexpr (std::is_same_v<Request, pb::OpenSessionRequest>) {

@@ -60,6 +60,7 @@ void Health::Housekeep() {
 void Health::Sample() {
   next_sample_at_ = AddMs(context_.now, kSampleMs);
   liveness_.Update();
+  one_way_links_.Update();
   const raft::Raft& raft = *context_.raft;
   if (!raft.is_leader() || raft.commit_index() == raft.last_index()) {
     stalled_since_.reset();
@@ -88,8 +89,9 @@ void Health::PublishFindings() {
 }
 
 void Health::LogChanges(const Problems& problems) {
-  static constexpr ProblemId kLogged[] = {"member_stalled", "address_unreachable", "failover_slow",
-                                          "files_missing",  "disk_stalled",        "audit_failing"};
+  static constexpr ProblemId kLogged[] = {"member_stalled",  "address_unreachable", "failover_slow",
+                                          "files_missing",   "disk_stalled",        "audit_failing",
+                                          "peer_unreachable"};
   for (const ProblemId id : kLogged) {
     const std::string& message = problems.Get(id);
     if (is_logged_[id.row()] == !message.empty()) continue;
@@ -111,6 +113,7 @@ Problems Health::SampledProblems() const {
   FindDiskProblems(&problems);
   FindLimitProblems(SharedLimitsOf(*context_.database), &problems);
   problems.Set("address_unreachable", addresses_.Problem());
+  problems.Set("peer_unreachable", one_way_links_.Problem());
   return problems;
 }
 
@@ -172,6 +175,8 @@ void Health::FindLeaderProblems(Problems* problems) const {
     } else {
       problems->Set("no_leader", "this node has no contact with a leader");
     }
+  } else if (const std::string why = one_way_links_.LeaderProblem(); !why.empty()) {
+    problems->Set("no_leader", "the leader does not hear this node: " + why);
   } else if (const uint64_t lag =
                  catch_up_.EntriesBehind(raft.commit_index(), context_.applied.index);
              lag > 0) {

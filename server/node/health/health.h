@@ -28,6 +28,7 @@
 #include "server/node/health/disk_space.h"
 #include "server/node/health/leader_watch.h"
 #include "server/node/health/member_liveness.h"
+#include "server/node/health/one_way_links.h"
 #include "server/node/health/problems.h"
 #include "server/node/health/slow_disk.h"
 #include "server/node/peers/formation.h"
@@ -104,6 +105,7 @@ class Health {
   [[nodiscard]] LeaderWatch& leader_watch() { return leader_watch_; }
   [[nodiscard]] DigestMonitor& digests() { return digests_; }
   [[nodiscard]] ClientAddresses& addresses() { return addresses_; }
+  [[nodiscard]] OneWayLinks& one_way_links() { return one_way_links_; }
   [[nodiscard]] Problems& reported() { return reported_; }
 
   // Call for each Raft message, before Raft handles it.
@@ -151,6 +153,7 @@ class Health {
   DigestMonitor digests_{context_, peer_links_};
   LeaderWatch leader_watch_{context_, formation_, peer_links_.delays()};
   MemberLiveness liveness_{context_, formation_, leader_watch_, peer_links_};
+  OneWayLinks one_way_links_{context_, peers_, liveness_};
   ClientAddresses addresses_{context_.options, formation_, peer_links_};
   CatchUp catch_up_;
   SteadyProblems steady_;

@@ -51,6 +51,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"states_differ", ProblemEffect::kDegraded},
     {"cluster_mismatch", ProblemEffect::kDegraded},
     {"peer_rejected", ProblemEffect::kDegraded},
+    {"peer_unreachable", ProblemEffect::kDegraded},
     {"member_down", ProblemEffect::kClusterDegraded},
     {"member_lagging", ProblemEffect::kClusterDegraded},
     {"member_stalled", ProblemEffect::kClusterDegraded},

@@ -204,9 +204,11 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
       Refuse(id, pb::ERROR_CODE_IDENTITY, verdict.message);
       return;
     case Verdict::Kind::kWrongCluster:
+      // Every single node has the id 1 by default, so that id alone is no evidence.
       if (hello.to_node_id() != 0 && claim.cluster_name == options_.cluster_name &&
-          !link.lacks_certificate) {
-        expected_until_ = AddMs(now_, kExpectedMs);
+          !link.lacks_certificate && !claim.cluster_id.is_zero() &&
+          (options_.node_id != NodeId{1} || !claim.your_incarnation.is_zero())) {
+        is_expected_elsewhere_ = true;
       }
       Refuse(id, pb::ERROR_CODE_WRONG_CLUSTER, verdict.message);
       return;
@@ -340,9 +342,10 @@ void PeerLinks::SetSilentMembers(std::vector<NodeId> members) {
 }
 
 const std::vector<NodeId>* PeerLinks::SilentMembersOf(NodeId peer) const {
-  const auto link = LinkTo(peer);
-  if (link == links_.end() || !link->second.silent_members) return nullptr;
-  return &*link->second.silent_members;
+  for (const auto& [id, link] : links_) {
+    if (!link.is_dialed && link.peer == peer && link.silent_members) return &*link.silent_members;
+  }
+  return nullptr;
 }
 
 PeerLinks::Feedback PeerLinks::FeedbackFrom(NodeId peer) const {
@@ -396,7 +399,6 @@ void PeerLinks::SetOwnProgress(bool has_log, raft::Term term, raft::Index last_i
 
 void PeerLinks::OnTime(LocalTime now) {
   now_ = now;
-  if (expected_until_ && now >= *expected_until_) expected_until_.reset();
   std::vector<PeerLinkId> late;
   for (auto& [id, link] : links_) {
     if (link.said) SayHello(id, link);
@@ -426,7 +428,7 @@ LocalTime PeerLinks::NextWakeup() const {
   for (const auto& [id, link] : links_) {
     if (link.hello_deadline) next = std::min(next, *link.hello_deadline);
   }
-  return std::min(next, expected_until_.value_or(kNeverLocal));
+  return next;
 }
 
 PeerLinks::News PeerLinks::NewsFor(const Link& link) const {

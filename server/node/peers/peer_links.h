@@ -102,15 +102,15 @@ class PeerLinks {
   [[nodiscard]] bool IsLinked(NodeId peer) const { return LinkTo(peer) != links_.end(); }
   // Returns the link that this node has dialled to `peer`, if that port accepts relays, or zero.
   [[nodiscard]] PeerLinkId LinkForRelaysTo(NodeId peer) const;
-  // Returns true if another cluster of this name has recently dialled this node by its id.
-  [[nodiscard]] bool IsExpectedElsewhere() const { return expected_until_.has_value(); }
+  // Returns true if another cluster of this name has dialled this node as one of its members.
+  [[nodiscard]] bool is_expected_elsewhere() const { return is_expected_elsewhere_; }
 
   // -- For health reports --
   // Returns true if a link with `peer`, in either direction, has passed the hello.
   [[nodiscard]] bool HasAnyLink(NodeId peer) const;
   // Sets the members that this node's hellos list as silent.
   void SetSilentMembers(std::vector<NodeId> members);
-  // Returns the members that `peer` lists as silent, or null if it is too old or has no link.
+  // Returns the members that `peer` lists as silent, or null if it is too old or has not dialled.
   [[nodiscard]] const std::vector<NodeId>* SilentMembersOf(NodeId peer) const;
   // What one node has found out about another, and sends to it in its hellos.
   struct Feedback {
@@ -209,8 +209,6 @@ class PeerLinks {
 
   // Several times the longest pause between two dials, so that a lasting rejection is always shown.
   static constexpr int64_t kRejectionShownMs = 3'000;
-  // Outlasts a short outage of the cluster that dials.
-  static constexpr int64_t kExpectedMs = 10'000;
   // With this many, a hello still fits into kHelloFrameBytesMax.
   static constexpr size_t kSilentMembersMax = 32;
   static constexpr int64_t kStrangerWarningMs = 10'000;
@@ -237,7 +235,7 @@ class PeerLinks {
   std::vector<NodeId> silent_members_;
   uint64_t silent_members_version_ = 0;  // increases with each change of `silent_members_`
   std::map<NodeId, Rejection> rejections_;
-  std::optional<LocalTime> expected_until_;
+  bool is_expected_elsewhere_ = false;
   std::map<NodeId, Feedback> feedback_;
   absl::btree_map<PeerLinkId, Link> links_;
   RaftSender raft_sender_;

@@ -155,18 +155,21 @@ void Peers::PublishProgress() {
                         is_untouched ? raft::Term{0} : raft.term(), raft.last_index());
 }
 
+// Waits until the node serves, because a cluster that has grown is alone at the start of its log.
+void Peers::CheckIfStray() {
+  const NodeOptions& options = context_.options;
+  const bool has_evidence = options.has_join_flag || links_.is_expected_elsewhere();
+  if (!has_evidence || context_.is_stray || !context_.is_serving || options.is_restored) return;
+  if (!WasAlwaysAlone(
+          {.initial = options.bootstrap_members, .last_id = context_.database->last_node_id()}))
+    return;
+  context_.is_stray = true;
+  stray_refusal_ = StrayRefusal(options.node_id, options.has_join_flag);
+}
+
 void Peers::Housekeep(const std::string& obstacle) {
   links_.OnTime(context_.now);
-  const NodeOptions& options = context_.options;
-  join_refusal_.clear();
-  if (links_.IsExpectedElsewhere() && options.node_id != NodeId{1} && !options.is_restored &&
-      options.bootstrap_members.size() == 1 && formation_.IsAlone()) {
-    join_refusal_ =
-        absl::StrCat("node ", options.node_id,
-                     " grants no locks: it has formed a cluster of its own, but another cluster of "
-                     "this name dials it as a member. Probably --join is missing: start the node "
-                     "with --join and an empty data directory");
-  }
+  CheckIfStray();
   std::string reason = formation_.WaitsFor();
   if (reason.empty()) reason = obstacle;
   if (reason == logged_waiting_reason_) return;

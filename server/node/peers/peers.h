@@ -7,9 +7,11 @@
 // --peers names a node that was never a member, sole_voter_refusal() is set. The node then
 // serves only operators' requests, which let it grow.
 //
-// The same holds for a new member that was started without --join, while its cluster dials it. Node
-// 1 is exempt: every single node has that id by default, so a wrong address could stop any of them.
-// So is a restored node, which the remains of its old cluster may still dial.
+// A node is a *stray* if it has founded a cluster alone although it belongs to another one: it was
+// given --join, or that cluster dials it. A stray answers only status requests, and announces no
+// cluster id, so that clients skip it. Only a restart ends that, because the other cluster stops
+// dialling when the member is removed. A cluster that has ever had a second member has no strays.
+// Neither has a restored one, which the remains of its old cluster may still dial.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_PEERS_PEERS_H_
@@ -42,7 +44,11 @@ class Peers {
   }
   // If not empty, this node is a sole voter that serves no sessions for this reason.
   [[nodiscard]] const std::string& sole_voter_refusal() const {
-    return join_refusal_.empty() ? sole_voter_refusal_ : join_refusal_;
+    return context_.is_stray ? stray_refusal_ : sole_voter_refusal_;
+  }
+  // Returns the cluster id that clients are given, or zero.
+  [[nodiscard]] ClusterId announced_cluster_id() const {
+    return context_.is_stray ? ClusterId() : formation_.cluster_id();
   }
   // Lists the applied members, with the client addresses that they announce now.
   void FillMembers(google::protobuf::RepeatedPtrField<pb::MemberRecord>* members) const;
@@ -69,6 +75,8 @@ class Peers {
   // Exits if this node was removed, or if the cluster's feature level is above the highest one that
   // this node may run.
   void ExitIfExcluded();
+  // Sets `is_stray` if there is evidence. Call it when the node starts to serve.
+  void CheckIfStray();
   // Updates what the hellos say about this node's log.
   void PublishProgress();
   // Times out, greets and dials. Logs why this node is not an active member yet, whenever the
@@ -81,7 +89,7 @@ class Peers {
   Formation formation_;
   PeerLinks links_{context_.options, formation_, context_.outbox};
   std::string sole_voter_refusal_;
-  std::string join_refusal_;
+  std::string stray_refusal_;
   std::string logged_waiting_reason_;
   std::vector<state::Member> adopted_;
   NodeId adopted_last_id_;

@@ -50,4 +50,20 @@ std::string SoleVoterRefusal(NodeId self, const MemberHistory& members,
       "alone, remove them from --peers");
 }
 
+bool WasAlwaysAlone(const MemberHistory& members) {
+  return members.initial.size() == 1 && members.initial.front().node_id == members.last_id;
+}
+
+std::string StrayRefusal(NodeId self, bool has_join_flag) {
+  return absl::StrCat(
+      "node ", self, " grants no locks: it has formed a cluster of its own, but ",
+      has_join_flag
+          ? "--join names another one. To join, start it with an empty data directory. To run "
+            "alone, remove --join"
+          : "another cluster of this name dials it as a member. If --join is missing, start it "
+            "with --join and an empty data directory",
+      ". A member that has lost its data must first be removed, and added with a new id "
+      "(docs/operations/members.md)");
+}
+
 }  // namespace lockd::node

@@ -1,5 +1,5 @@
-// Compares --peers with the nodes that are or were members. A running node and --check-config use
-// the same rule.
+// Compares --peers and --join with the nodes that are or were members. A running node and
+// --check-config use the same rules.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_PEERS_UNKNOWN_PEERS_H_
@@ -26,6 +26,10 @@ struct MemberHistory {
 // Returns the reason why node `self` must not grant locks (see peers.h), or "" if it may.
 [[nodiscard]] std::string SoleVoterRefusal(NodeId self, const MemberHistory& members,
                                            const std::vector<state::Member>& peers);
+
+[[nodiscard]] bool WasAlwaysAlone(const MemberHistory& members);
+// Returns the message of a stray (see peers.h). Without the flag, another cluster has dialled it.
+[[nodiscard]] std::string StrayRefusal(NodeId self, bool has_join_flag);
 
 }  // namespace lockd::node
 

@@ -280,6 +280,7 @@ void Replication::CheckLeadership() {
   if (serve_from_ && raft().applied_index() >= *serve_from_ &&
       !context_.database->cluster_id().is_zero()) {
     context_.is_serving = true;
+    peers_.CheckIfStray();
     connections_.OnServing();
     context_.outbox.Note(absl::StrCat("serving as leader of term ", context_.led_term,
                                       " from entry ", *serve_from_));

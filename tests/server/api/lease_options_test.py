@@ -52,6 +52,12 @@ class OptionsTest(SharedClusterTest):
         for path in "/renew", "/release":
             self.expect(post(path, grant, 1), "200")
 
+    def test_responses_name_the_cluster_and_a_request_for_another_has_no_effect(self):
+        [own] = {caller.call("GET", path).headers["Lockd-Cluster"]
+                 for caller in (self.leader, self.follower) for path in ("/v1/openapi.json", "/health", "/nothing")}
+        for cluster, outcome in ("7", "503 unavailable"), (own, "201"):
+            self.expect(self.follower.call("POST", "/v1/leases", {"name": self.name}, {"Lockd-Cluster": cluster}), outcome)
+
     def test_only_a_renewal_confirms(self):
         body = {"name": self.name, "owner": self.name, "secret": new_secret(), "ttl_ms": 600_000}
         grant = self.follower.hold(**body, confirm_within_ms=60_000)

@@ -378,6 +378,21 @@ tests:
               runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-nodes-belong-to-different-clusters
       - {eval_time: 4m, alertname: LockdPeerRejected, exp_alerts: []}
 
+  - name: a link works one way
+    interval: 1m
+    input_series:
+      - {series: 'lockd_problem{job="lockd", instance="a", code="peer_unreachable"}', values: 0 1x2 0}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: LockdPeerUnreachable, exp_alerts: []}
+      - eval_time: 2m
+        alertname: LockdPeerUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, instance: a, code: peer_unreachable}
+            exp_annotations:
+              summary: "a cannot send to a peer that reaches it"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-member-is-down
+      - {eval_time: 4m, alertname: LockdPeerUnreachable, exp_alerts: []}
+
   - name: two followers cannot reach each other
     interval: 1m
     input_series:

@@ -30,12 +30,14 @@ def heal():
     run("nft", "flush chain inet faults input")
 
 
-class NetworkTest(ProblemTestCase):
+class OwnNetworkTest(ProblemTestCase):
     def setUp(self):
         self.assertEqual(ctypes.CDLL(None).unshare(CLONE_NEWNET), 0, "no namespaces")
         run("ip", "link", "set", "lo", "up")
         run("nft", "add table inet faults; add chain inet faults input { type filter hook input priority 0; }")
 
+
+class NetworkTest(OwnNetworkTest):
     def test_a_firewall_blocks_the_client_port_of_the_leader(self):
         cluster = Cluster(self, 3, SMALL)
         hidden = cluster.leader()
@@ -142,4 +144,5 @@ class NetworkTest(ProblemTestCase):
         self.assertNotIn("loopback", check("--peers=1=127.0.0.1:7421,2=localhost:7431"))
 
 
-unittest.main()
+if __name__ == "__main__":
+    unittest.main()

@@ -3,6 +3,7 @@ import json
 import re
 import shutil
 import subprocess
+import time
 import unittest
 
 import lockd
@@ -197,15 +198,17 @@ class ForgottenJoinTest(unittest.TestCase):
     def lock(self, cluster, timeout="30s"):
         return cluster.lockctl("lock", "job", "--try", f"--timeout={timeout}", "--endpoints", cluster.endpoints[1], "--", "true")
 
-    def test_the_node_grants_nothing_while_its_cluster_dials_it(self):
+    def test_the_node_grants_nothing_once_its_cluster_has_dialled_it(self):
         cluster = Cluster(self, 1, SMALL)
         self.start_alone(cluster)
         self.assertEqual(self.lock(cluster, "300ms").returncode, 123)
         self.assertTrue(eventually(lambda: "--join is missing" in cluster.get(1, "/health")[1]))
         self.assertEqual(cluster.get(1, "/health")[0], 503)
         cluster.ask("lock", "job", "--endpoints", cluster.endpoints[0], "--", "true")
-        cluster.stop(0)
-        self.assertEqual(self.lock(cluster).returncode, 0)
+        self.assertIn("forms a new cluster alone", cluster.log(1))
+        cluster.ask("member", "remove", "2")
+        time.sleep(11)
+        self.assertEqual(self.lock(cluster, "300ms").returncode, 123)
 
     def test_with_tls(self):
         cluster = SecureCluster(self, 1, SMALL)
@@ -223,6 +226,82 @@ class ForgottenJoinTest(unittest.TestCase):
         cluster = Cluster(self, 1, SMALL)
         self.start_alone(cluster, "--cluster-name=other")
         self.assertEqual(self.lock(cluster).returncode, 0)
+
+
+class FirstNodeTest(unittest.TestCase):
+    def setUp(self):
+        self.machines = Machines(self)
+        self.join = f"--join={self.machines.peers[1]}"
+
+    def grow(self):
+        for node in 1, 2:
+            self.machines.join(node, 0, node + 1)
+
+    def lose_disk(self, *flags):
+        self.machines.kill(0)
+        shutil.rmtree(self.machines.folder / "0")
+        self.machines.start(0, "--peers=", *flags)
+
+    def assert_stray(self, reason):
+        machines = self.machines
+        machines.nodes[0].await_log(reason)
+        status, body = machines.get(0, "/health")
+        self.assertEqual((status, reason in body, machines.get(0, "/health/live")[0]), (503, True, 200))
+        for words in "lock job -- true", "get job --stale", "snapshot save backup", "member add 127.0.0.1:1":
+            done = machines.lockctl("--timeout=2s", "--endpoints", machines.endpoints[0], *words.split())
+            self.assertIn(done.returncode, (3, 123), words)
+            self.assertIn("grants no locks", done.stderr)
+
+    def test_after_losing_its_disk_it_serves_nothing_and_clients_skip_it(self):
+        machines = self.machines
+        self.grow()
+        with lockd.Client(machines.endpoints, ttl=TIMEOUT) as holder, holder.lock("job") as job:
+            self.lose_disk()
+            self.assert_stray("another cluster of this name dials it")
+            for _ in range(5):
+                self.assertIn(str(job.token), machines.ask("get", "job"))
+                self.assertEqual(machines.lockctl("lock", "job", "--try", "--", "true").returncode, 124)
+                with lockd.Client(machines.endpoints) as client:
+                    self.assertRaises(lockd.TimedOut, client.lock, "job", wait=0)
+            self.assertRegex(machines.ask("health"), "2 of 3 voters are up.*not_joined on node 1")
+            machines.ask("snapshot", "save", "backup")
+            machines.ask("member", "remove", "1")
+
+    def test_with_join_it_restarts_as_a_member_and_founds_nothing(self):
+        machines = self.machines
+        self.grow()
+        machines.restart(0, self.join)
+        self.assertTrue(eventually(lambda: machines.lockctl("transfer-leadership", "1").returncode == 0))
+        machines.at(0, "lock", "job", "--", "true")
+        self.lose_disk(self.join)
+        self.assertEqual(machines.nodes[0].wait(TIMEOUT), 17)
+
+    def test_join_does_not_stop_a_cluster_that_has_shrunk_or_was_restored(self):
+        machines = self.machines
+        machines.join(1, 0, 2)
+        machines.at(0, "member", "remove", "2")
+        machines.at(0, "snapshot", "save", "backup")
+        machines.restart(0, self.join)
+        self.assertNotIn("grants no locks", machines.check_config(0))
+        del machines.peers[1:]
+        machines.restore(0, "backup")
+        machines.restart(0, self.join)
+        self.assertNotIn("grants no locks", machines.check_config(0) + machines.log(0))
+
+    def test_join_stops_a_node_that_was_always_alone(self):
+        machines = self.machines
+        machines.stop(0)
+        machines.start(0, self.join)
+        self.assert_stray("--join names another one")
+        self.assertIn("--join names another one", machines.check_config(0))
+        machines.restart(0, "--peers=")
+        machines.at(0, "lock", "job", "--", "true")
+
+    def test_check_config_warns_of_founding_alone_with_another_id(self):
+        ports = f"--client-listen={self.machines.endpoints[2]}", f"--peer-listen={self.machines.peers[2]}"
+        for flags, warns in (["--node-id=4"], True), (["--node-id=4", self.join], False), ([], False):
+            done = self.machines.lockd("--check-config", *ports, *flags)
+            self.assertEqual((done.returncode, "forms a new cluster alone" in done.stderr), (0, warns), done.stderr)
 
 
 unittest.main()
