@@ -299,8 +299,12 @@ void SessionCore::Flush(LocalTime now) {
   if (validity_->state == SessionState::kHealthy && !is_in_jeopardy_) {
     next_wakeup = std::min(next_wakeup, fsm_.lease().jeopardy());
   }
-  if (!acquires_.empty() || !conversions_.empty()) {
-    next_wakeup = std::min(next_wakeup, waits_->Poll(now));
+  const bool has_waits = !acquires_.empty() || !conversions_.empty();
+  if (has_waits) next_wakeup = std::min(next_wakeup, waits_->Poll(now));
+  if (fsm_.is_attached()) {
+    waits_->OnAttached();
+  } else if (const bool is_open = !fsm_.session_id().is_zero(); has_waits || !is_open) {
+    if (!fsm_.is_over()) waits_->OnSearching(now, is_open, fsm_.endpoint_errors(), *loop_.warnings);
   }
   ArmTimer(next_wakeup);
   if (fsm_.is_over()) GiveBackIfDropped();

@@ -6,7 +6,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "client/driver/session_core.h"
 #include "client/driver/session_registry.h"
-#include "client/net/warnings.h"
+#include "protocol/base/text.h"
 
 namespace lockd::internal {
 
@@ -19,6 +19,17 @@ LocalTime WaitMonitor::OnRequest(LocalTime now, std::chrono::milliseconds wait) 
   const LocalTime long_at = AddMs(now, kLongWait.count());
   next_search_ = std::min(next_search_, long_at);
   return long_at;
+}
+
+void WaitMonitor::OnSearching(LocalTime now, bool is_open, const client::EndpointErrors& errors,
+                              const Warnings& warnings) {
+  const LocalTime later = AddMs(now, kLongWait.count());
+  if (now >= std::exchange(outage_.forget_at, later)) outage_.warn_at = later;
+  if (now < outage_.warn_at || errors.empty()) return;
+  outage_.warn_at = kNeverLocal;
+  const std::string text = "still waiting for the cluster: " + EscapeName(errors.ToString());
+  warnings.WarnUnlessQuiet(text);
+  if (is_open && on_outage_) on_outage_(text);
 }
 
 LocalTime WaitMonitor::Poll(LocalTime now) {

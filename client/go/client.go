@@ -83,9 +83,9 @@ func New(config Config) (*Client, error) {
 // Close fails all waiting requests with ErrClosed, and cancels the contexts of all locks. It does
 // not release those locks, because their code may still run. Instead it waits, for at most
 // Config.Timeout, until their holders have called Unlock and the cluster has confirmed it. These locks
-// end together as expired, so their lock-delay applies.
+// end together as expired, so their lock-delay applies. Below feature level 6, that takes the TTL.
 //
-// If locks may remain after that, they expire after the TTL, and Close returns an error. Further
+// If the wait times out, the remaining locks expire after the TTL, and Close returns an error. Further
 // calls return the same result.
 func (c *Client) Close() error {
 	c.mu.Lock()
@@ -251,7 +251,7 @@ func (c *Client) warnOfOutage() {
 	if !isWaiting {
 		c.warnAt = time.Time{}
 	} else if c.warnAt.IsZero() {
-		c.warnAt = time.Now().Add(c.config.Timeout)
+		c.warnAt = time.Now().Add(clamp(c.config.Timeout, 0, 10*time.Second))
 	} else if time.Now().After(c.warnAt) {
 		c.warnAt = time.Now().Add(time.Minute)
 		c.config.warn("still waiting for the cluster: %s", c.describeOutage())
@@ -260,7 +260,13 @@ func (c *Client) warnOfOutage() {
 
 // adopt handles the result of a search or a move, if there is one.
 func (c *Client) adopt(found *link, err error) {
-	if err != nil {
+	if s := c.session; c.finder.mayFollow(err) && (s == nil || s.holds == 0) {
+		c.finder.forgetCluster()
+		c.setLink(nil)
+		if s != nil {
+			s.end("its cluster was replaced")
+		}
+	} else if err != nil {
 		c.finder.stop()
 		c.finder.backOff(c.clock())
 		c.announce(err)

@@ -2,6 +2,7 @@ package lockd
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log"
 	"net"
@@ -83,12 +84,31 @@ func (c *Config) complete() error {
 	case c.TLS != nil && c.CAFile+c.KeyFile != "":
 		return fail(ErrInvalid, "Config.TLS cannot be combined with CAFile, CertFile or KeyFile")
 	case c.KeyFile != "" && c.CertFile == "":
-		return fail(ErrInvalid, "the key %s needs its certificate: set Config.CertFile or LOCKD_CERTIFICATE", c.KeyFile)
+		return fail(ErrInvalid, "the key needs its certificate: set Config.CertFile or LOCKD_CERTIFICATE")
 	case c.TLS == nil && c.CAFile == "" && c.CertFile+c.TokenFile != "":
 		return fail(ErrInvalid, "a certificate or an access token needs TLS: set Config.CAFile or LOCKD_AUTHORITY")
 	}
 	c.TTL, c.Grace = c.TTL.Truncate(time.Millisecond), c.Grace.Truncate(time.Millisecond)
+	if err := c.checkSecretPaths(); err != nil {
+		return err
+	}
 	return c.completeEndpoints()
+}
+
+// checkSecretPaths omits the value from its error: if there is no such file, it may be the secret itself.
+func (c *Config) checkSecretPaths() error {
+	key := "Config.KeyFile or LOCKD_KEY"
+	if c.KeyFile == c.CertFile {
+		key = "Config.CertFile or LOCKD_CERTIFICATE"
+	}
+	for _, each := range [][2]string{{key, c.KeyFile}, {"Config.TokenFile or LOCKD_TOKEN_FILE", c.TokenFile}} {
+		var cause *os.PathError
+		if _, err := os.Stat(each[1]); each[1] != "" && errors.As(err, &cause) {
+			cause.Path = each[0]
+			return fail(ErrInvalid, "cannot load %s, which must be a path: %v", each[0], cause.Err).because(cause)
+		}
+	}
+	return nil
 }
 
 // outageMax returns the length of an outage that ends a session.

@@ -34,10 +34,15 @@ func (e *Election) Campaign(ctx context.Context, value string) (*Lock, error) {
 
 // Run campaigns and calls lead, whose context is cancelled if ctx or the term ends. After a lost
 // term, Run logs lead's error and campaigns again. If lead returns during its term, Run resigns and
-// returns lead's error. It also returns if a campaign fails.
+// returns lead's error. It also returns if a campaign fails, except while the client waits to follow
+// a new cluster.
 func (e *Election) Run(ctx context.Context, value string, lead func(context.Context, *Lock) error) error {
 	for {
 		lock, err := e.Campaign(ctx, value)
+		if errors.Is(err, errOtherCluster) {
+			pause(ctx, time.Second)
+			continue
+		}
 		if err != nil {
 			return err
 		}

@@ -19,6 +19,7 @@ const (
 	probeGrace                 = 200 * time.Millisecond        // for the other endpoints, after the first hello
 	pollTimeout                = 1500 * time.Millisecond
 	restMax                    = 10 * time.Second // for which kept links replace dials that might reach other nodes
+	followAfter                = time.Minute      // for which the endpoints must have led only to another cluster
 	learnedMax                 = 16
 	never                      = time.Duration(1 << 62)
 )
@@ -40,6 +41,7 @@ type finder struct {
 	members            []string
 	isDirect           bool // The last search ended at a leader's own address.
 	hasWarned          bool
+	followAt           time.Duration // Another cluster's reply sets it, and any reply of this one clears it.
 
 	backoff, roundTrip, movePause, moveAt time.Duration
 
@@ -67,7 +69,8 @@ type rest struct {
 
 func newFinder(config *Config, connect func(context.Context, dial)) finder {
 	f := finder{config: config, connect: connect, random: rand.New(rand.NewSource(time.Now().UnixNano())),
-		backoff: backoffMin, movePause: movePauseMin, errors: map[string]string{}, turns: map[string]int{}, cancel: func() {}}
+		backoff: backoffMin, movePause: movePauseMin, followAt: never,
+		errors: map[string]string{}, turns: map[string]int{}, cancel: func() {}}
 	for _, i := range f.random.Perm(len(config.Endpoints)) { // Clients spread over the endpoints and their IP addresses.
 		f.endpoints = append(f.endpoints, config.Endpoints[i])
 		f.turns[config.Endpoints[i]] = f.random.Intn(1 << 16)
@@ -77,6 +80,18 @@ func newFinder(config *Config, connect func(context.Context, dial)) finder {
 }
 
 func (f *finder) isSearching() bool { return f.startedAt != never }
+
+// mayFollow reports whether the error of a search shows a new cluster. An older search must fail,
+// because its requests may have begun in the old cluster.
+func (f *finder) mayFollow(err error) bool {
+	return errors.Is(err, errOtherCluster) && f.startedAt >= f.followAt
+}
+
+func (f *finder) forgetCluster() {
+	f.config.warn("following a new cluster: the endpoints have not led to cluster %d for a minute", f.clusterID)
+	f.stop()
+	*f = newFinder(f.config, f.connect)
+}
 
 func (f *finder) describeErrors() string {
 	var lines []string
@@ -97,7 +112,7 @@ func (f *finder) search(now time.Duration) (*link, error) {
 	if len(f.probed) > 0 {
 		return f.probe(now)
 	}
-	err := f.checkFailures()
+	err := f.checkFailures(now)
 	if err == nil && (f.roundAt == never || now >= f.roundAt) {
 		f.startRound(now)
 	}
@@ -139,7 +154,7 @@ func (f *finder) backOff(now time.Duration) {
 
 // onProgress records that a leader has served a request.
 func (f *finder) onProgress() {
-	if f.backoff = backoffMin; len(f.errors) > 0 {
+	if f.backoff, f.followAt = backoffMin, never; len(f.errors) > 0 {
 		f.errors = map[string]string{}
 	}
 }
@@ -195,6 +210,9 @@ func (f *finder) onFailure(address string, err error, now time.Duration) {
 	if errors.Is(err, errOtherCluster) && !f.hasWarned {
 		f.hasWarned = true
 		f.config.warn("skipping %s: %v; check the endpoints and the nodes' --client-advertise", address, err)
+	}
+	if errors.Is(err, errOtherCluster) && f.isSearching() && contains(f.endpoints, address) {
+		f.followAt = clamp(now+followAfter, 0, f.followAt)
 	}
 	f.errors[address], f.failures[address] = describeNetworkError(err), err
 	f.backOff(now)
@@ -329,20 +347,22 @@ func (f *finder) tryLeaderFirst(relay *link, now time.Duration) bool {
 	return f.awaitsPreferred
 }
 
-func (f *finder) checkFailures() error {
-	isMisconfigured, isReplaced := f.clusterID == 0, true
+func (f *finder) checkFailures(now time.Duration) error {
+	isMisconfigured, isReplaced, hasOther := f.clusterID == 0, true, false
 	for _, address := range f.endpoints {
 		isMisconfigured = isMisconfigured && errors.As(f.failures[address], new(permanentError))
-		isReplaced = isReplaced && errors.Is(f.failures[address], errOtherCluster)
+		isOther := errors.Is(f.failures[address], errOtherCluster)
+		isReplaced = isReplaced && (isOther || (f.failures[address] != nil && now >= f.followAt))
+		hasOther = hasOther || isOther
 	}
 	for _, address := range f.learned {
 		isReplaced = isReplaced && f.failures[address] != nil
 	}
 	if isMisconfigured {
 		return fail(ErrUnavailable, "cannot connect with these settings: %s", f.describeErrors())
-	} else if isReplaced {
+	} else if isReplaced && hasOther {
 		return fail(ErrUnavailable, "all endpoints now belong to another cluster, as after a restore; "+
-			"create a new client to use it: %s", f.describeErrors())
+			"the client follows it after a minute, once its locks have ended: %s", f.describeErrors()).because(errOtherCluster)
 	}
 	return nil
 }
@@ -375,6 +395,9 @@ func (f *finder) evaluate(l *link, now time.Duration) *link {
 	err := errors.New("the node knows no leader")
 	if l.leader != "" {
 		err = fmt.Errorf("redirects to the leader at %s", l.leader)
+	}
+	if l.hello.ClusterId == f.clusterID {
+		f.followAt = never
 	}
 	mayKeep := f.isSearching() && !l.isLeader() && l.hello.Features&featurePoll != 0
 	if l.hello.ClusterId != f.clusterID { // The dial began before the cluster id was known.

@@ -77,7 +77,7 @@ if [[ $mode == --full ]]; then programs+=(Packages); fi
 PYTHONPATH=client/python:tests/support/python /usr/bin/python3 tests/client/java/programs_test.py "${programs[@]}"
 
 scenarios=('exclusion_*' 'cancel*' timed_out_wait operator_unlock_now tls_identities denials endpoints_of_two_clusters
-  unfinished_future)
+  unfinished_future 'restore*')
 if [[ $mode == --full ]]; then scenarios=('*'); fi
 tests/conformance/run.py java=tests/conformance/adapters/java.sh python=tests/conformance/adapters/python_blocking.py \
   "${scenarios[@]/#/--scenario=}"

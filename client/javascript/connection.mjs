@@ -4,7 +4,7 @@ import {readFileSync, statSync} from "node:fs";
 import {Agent} from "node:https";
 import {resolve} from "node:path";
 import {createSecureContext} from "node:tls";
-import {isDeepStrictEqual} from "node:util";
+import {getSystemErrorMap, isDeepStrictEqual} from "node:util";
 import {failure, refusePasswords, send, stopwatch, withoutPassword} from "./lockd.mjs";
 import {check} from "./request.mjs";
 
@@ -54,6 +54,16 @@ function readText(path) {
   const bytes = readFileSync(path);
   if (bytes[0] === 0xfe && bytes[1] === 0xff) bytes.swap16();
   return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8").replace(/^\uFEFF/, "");
+}
+
+/** @type {(option: string, path?: string) => void} If there is no such file, the value may be the secret itself. */
+function checkSecretPath(option, path) {
+  try {
+    if (path) statSync(path);
+  } catch (/** @type {any} */ {code, errno}) {
+    const reason = `${code}: ${getSystemErrorMap().get(errno)?.[1] ?? "not a valid path"}`;
+    throw failure("invalid", `cannot load ${option}, which must be a path: ${reason}`, failure(code, reason));
+  }
 }
 
 /** @type {(der: Buffer) => boolean} */
@@ -106,6 +116,8 @@ class Credentials {
    * @param {(message: string) => void} log
    */
   constructor({caFile, certFile, keyFile, tokenFile, tls}, log) {
+    checkSecretPath(keyFile ? "keyFile or LOCKD_KEY" : "certFile or LOCKD_CERTIFICATE", keyFile || certFile);
+    checkSecretPath("tokenFile or LOCKD_TOKEN_FILE", tokenFile);
     // The program may change its directory.
     this.#paths = [caFile, certFile, keyFile || certFile, tokenFile].map((path) => (path ? resolve(path) : undefined));
     this.#tls = tls ?? (caFile || certFile ? {} : undefined);
@@ -182,7 +194,7 @@ export function connection(given, log) {
   check([caFile || certFile, tls, dispatcher].filter(Boolean).length <= 1, "set only one of: the TLS files, tls, dispatcher");
   check(typeof (tls ?? {}) === "object", "tls must be an object, such as {ca, cert, key}");
   check(!tokenFile || !accessToken, "set only one of: tokenFile, accessToken");
-  check(certFile || !keyFile, `the key ${keyFile} needs its certificate: set certFile or LOCKD_CERTIFICATE`);
+  check(certFile || !keyFile, "the key needs its certificate: set certFile or LOCKD_CERTIFICATE");
   // The error of `Headers` would quote the access token.
   check(!accessToken || !/[\0\r\n]/.test(accessToken.trim()), "accessToken must be one line of text; to read a file, use tokenFile");
   const headers = new Headers(accessToken ? {Authorization: `Bearer ${accessToken.trim()}`} : {});

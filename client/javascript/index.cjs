@@ -79,6 +79,8 @@ var WAITERS_MAX = 32;
 var BATCH = 8;
 var UNDO_MS = 1e3;
 var ARRIVAL_MS = 1e3;
+var PROBE_MS = 250;
+var FOLLOW_MS = 6e4;
 var RELEASE_MS = 1e4;
 var BACKGROUND_MS = 3e3;
 var FETCH_EVERY = 5;
@@ -129,7 +131,7 @@ function nameIn(url) {
   const hostname2 = URL.canParse(url) ? new URL(url).hostname : "";
   return /^[\d.]*$|^\[/.test(hostname2) ? void 0 : hostname2;
 }
-var toResponse = (status, content, headers) => new Response(content || null, { status, headers: { "Lockd-Time": headers?.["lockd-time"] ?? "" } });
+var toResponse = (status, content, headers) => new Response(content || null, { status, headers: ["lockd-time", "lockd-cluster"].map((name) => [name, headers?.[name] ?? ""]) });
 async function dispatch(url, init, address) {
   const { dispatcher, method, headers, body, signal } = (
     /** @type {any} */
@@ -170,7 +172,7 @@ async function send(url, init, round, agent) {
   if (!name || !hosts.get(name)?.addresses.length) return sendByName();
   if (round % 2 === 0) {
     const { addresses: all, isStale } = await lookUp(name), addresses = all.filter(({ family }) => family === all[0].family);
-    const mayChoose = agent || url.startsWith("http:") && !init.dispatcher || isStale;
+    const mayChoose = agent || !init.dispatcher || isStale;
     if (mayChoose && addresses.length > 1) return sendDirectly(url, init, addresses[round / 2 % addresses.length].address, agent);
     return isStale ? sendDirectly(url, init, void 0, agent) : sendByName();
   }
@@ -209,6 +211,7 @@ async function call(cluster, path, body, limit, stop) {
   let reached;
   let reply, lastError, problem = "", attempts = 0, unsent = 0, copies = 0;
   const onCopy = () => copies++;
+  const isPending = () => Boolean(body?.wait_ms) && (sent.has(body) || attempts > unsent);
   let slowness = 0;
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch();
@@ -224,15 +227,25 @@ async function call(cluster, path, body, limit, stop) {
     const request = { ...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, endpoint, onDial, onCopy };
     const margin = Math.max(Math.min(Math.max(patience, ARRIVAL_MS), limit - elapsed()), slowness);
     if (path === "leases" && margin < Infinity) request.headers.set("Lockd-Not-After", `${Math.ceil(Date.now() + (cluster.skew_ms ?? 0) + margin)}`);
+    const expected = body?.lease || path === "openapi.json" ? void 0 : cluster.id;
+    if (expected) request.headers.set("Lockd-Cluster", expected);
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
       const { status, ok } = response, time = Number(response.headers?.get("Lockd-Time"));
+      const id = response.headers?.get("Lockd-Cluster") || void 0;
+      if (cluster.endpoints.length === 1) cluster.id ??= id;
+      if (id === cluster.id) cluster.astray = void 0;
+      if (id && expected && id !== expected) {
+        unsent++;
+        await follow(cluster, id, isPending());
+      }
       if (time) cluster.skew_ms = time - Date.now();
       if (status === 408) slowness = time ? 2 * Math.max(margin, age()) : Infinity;
       const isTemporary = status >= 500 || status === 408 || body?.lease && [404, 421, 429].includes(status);
-      if (isTemporary) throw new Error(`${url}: ${await response.text()}`);
+      if (isTemporary) throw new Error((await response.text()).trim() || `status ${status}`);
       const json = await response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
       if (status === 202 && number < attempts) return;
-      reply ??= { ...json, ok, age };
+      reply ??= { ...json, ok, age, cluster: id };
+      cluster.heard = age;
       cluster.last = node;
       cluster.problem = void 0;
       cluster.unanswered = 0;
@@ -262,6 +275,36 @@ var meetsOutage = (result) => result.then(() => false, (error) => error?.code ==
 var isAnswered = async (cluster, limit, stop) => !await meetsOutage(call(cluster, "openapi.json", void 0, limit, stop));
 async function findNode(cluster, limit, stop) {
   if (cluster.endpoints.length > 1) await isAnswered(cluster, limit, stop);
+}
+function probe(cluster) {
+  const done = new AbortController(), elapsed = stopwatch(), limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
+  return cluster.probe ??= Promise.all(cluster.endpoints.map(async (endpoint) => {
+    const reply = await call({ ...cluster, endpoints: [endpoint] }, "openapi.json", void 0, limit, done.signal).catch((error) => error?.attempts ? {} : void 0);
+    (0, import_promises.setTimeout)(Math.max(PROBE_MS, elapsed()), null, { ref: false }).then(() => done.abort());
+    return reply;
+  })).finally(() => cluster.probe = void 0);
+}
+async function identify(cluster, cancel, seen) {
+  if (cluster.endpoints.length === 1 || cluster.id || cluster.last !== void 0 && !seen) return;
+  const asked = probe(cluster);
+  if (cancel) await Promise.race([asked, (0, import_promises.setTimeout)(CONFIRM_MS, null, { signal: AbortSignal.any([cancel]), ref: false }).catch(() => {
+  })]);
+  cancel?.throwIfAborted();
+  const replies = await asked, [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
+  if (other) {
+    const members = replies.flatMap((reply, node) => reply?.cluster ? `${withoutPassword(cluster.endpoints[node])} is in cluster ${reply.cluster}` : []);
+    throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; give endpoints of one cluster only`);
+  }
+  cluster.id ??= id;
+  const first = replies.findIndex((reply) => reply && reply.cluster === id);
+  if (first >= 0) cluster.last ??= first;
+}
+async function follow(cluster, id, isPending) {
+  const isOverdue = (cluster.astray ??= stopwatch())() > FOLLOW_MS;
+  const mayMove = () => !cluster.holds && (isOverdue || !isPending) && cluster.id !== id;
+  const ids = mayMove() ? (await probe(cluster)).flatMap((reply) => reply?.cluster ?? []) : [];
+  if (!mayMove() || ids.some((each) => each !== id) || !isOverdue && 2 * ids.length <= cluster.endpoints.length) return;
+  Object.assign(cluster, { id, astray: void 0 }).onFollow?.(id);
 }
 var nextCycle = import_promises.setImmediate;
 var paced = 0;
@@ -318,7 +361,7 @@ async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
   const limit = () => wait_ms === -1 ? Infinity : wait_ms + timeout_ms - waited();
   if (window < ttl_ms) request.confirm_within_ms ??= window;
   if (wait_ms !== 0) request.poll_ms ??= Math.ceil(window / 5);
-  if (cluster.last === void 0) await findNode(cluster, Math.min(timeout_ms, window) / 4, cancel);
+  await identify(cluster, cancel);
   for (; ; ) {
     cancel?.throwIfAborted();
     const body = { ...request, ttl_ms, secret: (0, import_node_crypto.randomUUID)(), get wait_ms() {
@@ -327,6 +370,8 @@ async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
     let grant;
     try {
       grant = await awaitGrant(cluster, body, limit, cancel);
+      await identify(cluster, cancel, grant.cluster);
+      if (grant.cluster && grant.cluster !== cluster.id) throw failure("lost", "the grant came from another cluster");
       const isFresh = !("confirm_within_ms" in body) && grant.ttl_ms >= ttl_ms && grant.age() < ttl_ms / 4;
       if (isFresh && !cancel?.aborted) return grant;
       const renewal = await call(cluster, "leases/renew", { lease: grant.lease }, limit(), cancel);
@@ -352,8 +397,8 @@ function persist(cluster, total, attempt) {
       if (elapsed() >= total) return;
       const isDirect = tick % FETCH_EVERY !== 0, init = { ...cluster.init, isDirect };
       if (isDirect && init.dispatcher) continue;
-      const probe = probes.get(cluster.endpoints), isFirst = probe?.tick !== tick;
-      if (isDirect && probe && !isFirst && await meetsOutage(probe.result)) continue;
+      const probe2 = probes.get(cluster.endpoints), isFirst = probe2?.tick !== tick;
+      if (isDirect && probe2 && !isFirst && await meetsOutage(probe2.result)) continue;
       result = attempt({ ...cluster, init, last: isDirect ? tick : tick / FETCH_EVERY }, RELEASE_MS / 4);
       if (isFirst) probes.set(cluster.endpoints, { tick, result });
     }
@@ -386,6 +431,8 @@ async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased
   if ("ttl_ms" in request || "secret" in request) throw new TypeError("omit ttl_ms and secret; set cluster.ttl_ms");
   if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");
   const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel)), { lease } = grant;
+  cluster.holds = (cluster.holds ?? 0) + 1;
+  ended.signal.addEventListener("abort", () => cluster.holds = Number(cluster.holds) - 1);
   const left = () => USABLE * grant.ttl_ms - grant.age();
   const lose = (cause) => {
     if (ended.signal.aborted) return;
@@ -405,10 +452,12 @@ async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased
       if (held()) Object.assign(grant, renewal);
     }
   })().catch(lose);
+  let isComplete = false;
   const release = async () => {
     const wasHeld = held();
+    isComplete ||= wasHeld;
     ended.abort(failure("lost", "the lock was lost", "it was released"));
-    const use = isUnused?.() ? "unused" : wasHeld || ended.signal.reason.cause?.code === "lost" ? void 0 : "lost";
+    const use = isUnused?.() ? "unused" : isComplete || ended.signal.reason.cause?.code === "lost" ? void 0 : "lost";
     if (use === "lost" && grant.ttl_ms < cluster.ttl_ms) {
       (0, import_promises.setTimeout)(Math.min((1 - USABLE) * grant.ttl_ms + Number(request.max_hold_ms) / 50 + CONFIRM_MS, cluster.ttl_ms), null, { ref: false }).then(() => giveBack(cluster, request, grant, use)).catch(() => {
       });
@@ -520,6 +569,14 @@ function readText(path) {
   if (bytes[0] === 254 && bytes[1] === 255) bytes.swap16();
   return bytes.toString(bytes[0] === 255 && bytes[1] === 254 ? "utf16le" : "utf8").replace(/^\uFEFF/, "");
 }
+function checkSecretPath(option, path) {
+  try {
+    if (path) (0, import_node_fs.statSync)(path);
+  } catch ({ code, errno }) {
+    const reason = `${code}: ${(0, import_node_util3.getSystemErrorMap)().get(errno)?.[1] ?? "not a valid path"}`;
+    throw failure("invalid", `cannot load ${option}, which must be a path: ${reason}`, failure(code, reason));
+  }
+}
 function isForServers(der) {
   try {
     return new import_node_crypto2.X509Certificate(der).keyUsage?.some((usage) => SERVER_USAGES.includes(usage)) ?? true;
@@ -556,6 +613,8 @@ var Credentials = class {
    * @param {(message: string) => void} log
    */
   constructor({ caFile, certFile, keyFile, tokenFile, tls }, log) {
+    checkSecretPath(keyFile ? "keyFile or LOCKD_KEY" : "certFile or LOCKD_CERTIFICATE", keyFile || certFile);
+    checkSecretPath("tokenFile or LOCKD_TOKEN_FILE", tokenFile);
     this.#paths = [caFile, certFile, keyFile || certFile, tokenFile].map((path) => path ? (0, import_node_path.resolve)(path) : void 0);
     this.#tls = tls ?? (caFile || certFile ? {} : void 0);
     this.#log = log;
@@ -625,7 +684,7 @@ function connection(given, log) {
   check([caFile || certFile, tls, dispatcher].filter(Boolean).length <= 1, "set only one of: the TLS files, tls, dispatcher");
   check(typeof (tls ?? {}) === "object", "tls must be an object, such as {ca, cert, key}");
   check(!tokenFile || !accessToken, "set only one of: tokenFile, accessToken");
-  check(certFile || !keyFile, `the key ${keyFile} needs its certificate: set certFile or LOCKD_CERTIFICATE`);
+  check(certFile || !keyFile, "the key needs its certificate: set certFile or LOCKD_CERTIFICATE");
   check(!accessToken || !/[\0\r\n]/.test(accessToken.trim()), "accessToken must be one line of text; to read a file, use tokenFile");
   const headers = new Headers(accessToken ? { Authorization: `Bearer ${accessToken.trim()}` } : {});
   const init = (
@@ -647,8 +706,8 @@ var import_promises2 = require("node:timers/promises");
 var KEEP_PERIODS = 3;
 var KEEP_MS_MAX = 31 * 24 * 3600 * 1e3;
 var EARLY_MS_MAX = 500;
-var PROBE_MS = 1e4;
-var STALE_PROBE_MS = PROBE_MS + 1e3;
+var PROBE_MS2 = 1e4;
+var STALE_PROBE_MS = PROBE_MS2 + 1e3;
 var INTERVAL = /^(([0-9]{1,5}(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly))$/;
 var unusedLocks = /* @__PURE__ */ new WeakSet();
 function periodOf({ everyMs, period, keepMs }, now) {
@@ -681,7 +740,7 @@ async function touch(client, name, options) {
 async function isDue(client, marker, signal, mayWait) {
   for (; ; ) {
     try {
-      return await touch(client, marker, { mode: "shared", atLeastMs: 0, maxHoldMs: PROBE_MS, signal });
+      return await touch(client, marker, { mode: "shared", atLeastMs: 0, maxHoldMs: PROBE_MS2, signal });
     } catch (error) {
       if (error?.code !== "unavailable" || !mayWait()) throw error;
     }
@@ -783,7 +842,8 @@ var Client = class {
     check(ttlMs > 0, "ttlMs must be positive, such as 10000");
     const { timeoutMs = Math.min(ttlMs, TIMEOUT_MS) } = options;
     check(timeoutMs > 0, "timeoutMs must be positive, such as 10000");
-    this.#cluster = { ...connection(options, log), ttl_ms: ttlMs, timeout_ms: timeoutMs };
+    const onFollow = (id) => log(`lockd: following the new cluster ${id}, to which the endpoints now lead`);
+    this.#cluster = { ...connection(options, log), ttl_ms: ttlMs, timeout_ms: timeoutMs, onFollow };
     this.#owner = owner;
     this.#log = log;
     this.#warnOfKey = keyWarner(log);
@@ -850,6 +910,7 @@ var Client = class {
   /** @type {api.Client["leader"]} */
   async leader(name) {
     const path = `locks/?name=${encodeURIComponent(escapeName(name))}`;
+    await identify(this.#cluster);
     const { status, holders: [first] } = await call(this.#cluster, path, void 0, this.#cluster.timeout_ms);
     if (status !== "held" || first?.mode !== "exclusive") return null;
     return { owner: unescapeText(first.owner_id), value: unescapeText(first.value ?? ""), token: first.token };
@@ -866,12 +927,15 @@ var Client = class {
     const waits = this.#waits.get(shown) ?? { count: 0 };
     this.#waits.set(shown, waits);
     waits.count++;
-    const timer = setTimeout(() => {
-      const isHeld = this.#holdsAnyOf(claims), { problem } = this.#cluster;
-      if (isHeld === waits.isHeld || !(isHeld || problem)) return;
+    const warn = (isFirst = true) => {
+      const { problem = "no lockd node replies", heard } = this.#cluster, left = WARNING_DELAY_MS - (heard?.() ?? Infinity);
+      const isHeld = isFirst && this.#holdsAnyOf(claims);
+      if (left > 0) timer = setTimeout(warn, left, false);
+      if (isHeld === waits.isHeld || !isHeld && left > 0) return;
       waits.isHeld = isHeld;
       this.#log(`lockd: still waiting for ${shown}${isHeld ? ", which this client holds" : `: ${problem}`}`);
-    }, WARNING_DELAY_MS);
+    };
+    let timer = setTimeout(warn, WARNING_DELAY_MS);
     return () => {
       clearTimeout(timer);
       if (--waits.count === 0) this.#waits.delete(shown);

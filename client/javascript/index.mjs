@@ -2,7 +2,7 @@
 import {AsyncLocalStorage} from "node:async_hooks";
 import {hostname} from "node:os";
 import {connection} from "./connection.mjs";
-import {call, failure, finish, guard, hold} from "./lockd.mjs";
+import {call, failure, finish, guard, hold, identify} from "./lockd.mjs";
 import {keyWarner, once, unusedLocks} from "./once.mjs";
 import {HOLD_OPTIONS, check, checkOptions, escapeName, refuseGenerator, toRequest, unescapeText} from "./request.mjs";
 
@@ -43,7 +43,8 @@ export class Client {
     check(ttlMs > 0, "ttlMs must be positive, such as 10000");
     const {timeoutMs = Math.min(ttlMs, TIMEOUT_MS)} = options;
     check(timeoutMs > 0, "timeoutMs must be positive, such as 10000");
-    this.#cluster = {...connection(options, log), ttl_ms: ttlMs, timeout_ms: timeoutMs};
+    const onFollow = (/** @type {string} */ id) => log(`lockd: following the new cluster ${id}, to which the endpoints now lead`);
+    this.#cluster = {...connection(options, log), ttl_ms: ttlMs, timeout_ms: timeoutMs, onFollow};
     this.#owner = owner;
     this.#log = log;
     this.#warnOfKey = keyWarner(log);
@@ -117,6 +118,7 @@ export class Client {
   /** @type {api.Client["leader"]} */
   async leader(name) {
     const path = `locks/?name=${encodeURIComponent(escapeName(name))}`;
+    await identify(this.#cluster);
     const {status, holders: [first]} = await call(this.#cluster, path, undefined, this.#cluster.timeout_ms);
     if (status !== "held" || first?.mode !== "exclusive") return null;
     return {owner: unescapeText(first.owner_id), value: unescapeText(first.value ?? ""), token: first.token};
@@ -135,12 +137,15 @@ export class Client {
     const waits = this.#waits.get(shown) ?? {count: 0};
     this.#waits.set(shown, waits);
     waits.count++;
-    const timer = setTimeout(() => {
-      const isHeld = this.#holdsAnyOf(claims), {problem} = this.#cluster;
-      if (isHeld === waits.isHeld || !(isHeld || problem)) return;
+    const warn = (isFirst = true) => {
+      const {problem = "no lockd node replies", heard} = this.#cluster, left = WARNING_DELAY_MS - (heard?.() ?? Infinity);
+      const isHeld = isFirst && this.#holdsAnyOf(claims);
+      if (left > 0) timer = setTimeout(warn, left, false);
+      if (isHeld === waits.isHeld || (!isHeld && left > 0)) return;
       waits.isHeld = isHeld;
       this.#log(`lockd: still waiting for ${shown}${isHeld ? ", which this client holds" : `: ${problem}`}`);
-    }, WARNING_DELAY_MS);
+    };
+    let timer = setTimeout(warn, WARNING_DELAY_MS);
     return () => {
       clearTimeout(timer);
       if (--waits.count === 0) this.#waits.delete(shown);

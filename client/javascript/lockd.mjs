@@ -17,7 +17,9 @@ import {types} from "node:util";
 /** @typedef {{addresses: dns.LookupAddress[], age: () => number, error?: unknown, pending?: Promise<unknown>}} Host */
 /** @typedef {(url: string, init: Attempt, round: number, agent?: https.Agent) => Promise<Response>} Send */
 /** @typedef {{last?: number, problem?: string, unanswered?: number, renewal_ms?: number, queues?: Map<string, Set<AbortController>>}} State */
-/** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit, send?: Send, skew_ms?: number} & State} Cluster */
+/** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit, send?: Send, skew_ms?: number} & State & Identity} Cluster */
+/** @typedef {{id?: string, probe?: Promise<any[]>, holds?: number, onFollow?: (id: string) => unknown} & Contact} Identity */
+/** @typedef {{heard?: () => number, astray?: () => number}} Contact the time since the last reply, and since only other clusters reply */
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
 /** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
 /** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
@@ -35,6 +37,8 @@ const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds wo
 const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
 const UNDO_MS = 1000; // how long a failed acquire waits for its withdrawal, because the program may exit next
 const ARRIVAL_MS = 1000; // the least time that an acquire gets to reach a node
+const PROBE_MS = 250; // how long the other endpoints have to name their cluster after the first
+const FOLLOW_MS = 60_000; // until a client that has reason to doubt follows a new cluster
 const RELEASE_MS = 10_000; // how long the retries of a release keep the process alive
 const BACKGROUND_MS = 3000; // between later retries
 const FETCH_EVERY = 5; // of those retries. After an abort, `fetch` or a dispatcher can keep the process alive for 10 s.
@@ -112,7 +116,8 @@ function nameIn(url) {
 }
 
 /** @type {(status: number, content: string, headers?: Record<string, string>) => Response} */
-const toResponse = (status, content, headers) => new Response(content || null, {status, headers: {"Lockd-Time": headers?.["lockd-time"] ?? ""}});
+const toResponse = (status, content, headers) =>
+  new Response(content || null, {status, headers: ["lockd-time", "lockd-cluster"].map((name) => [name, headers?.[name] ?? ""])});
 
 /**
  * Like `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
@@ -166,7 +171,7 @@ export async function send(url, init, round, agent) {
   if (!name || !hosts.get(name)?.addresses.length) return sendByName();
   if (round % 2 === 0) {
     const {addresses: all, isStale} = await lookUp(name), addresses = all.filter(({family}) => family === all[0].family);
-    const mayChoose = agent || (url.startsWith("http:") && !init.dispatcher) || isStale;
+    const mayChoose = agent || !init.dispatcher || isStale;
     if (mayChoose && addresses.length > 1) return sendDirectly(url, init, addresses[round / 2 % addresses.length].address, agent);
     return isStale ? sendDirectly(url, init, undefined, agent) : sendByName();
   }
@@ -220,6 +225,8 @@ export async function call(cluster, path, body, limit, stop) {
   let /** @type {{attempt: Promise<unknown>, age: () => number} | undefined} the last handshake */ reached;
   let /** @type {any} */ reply, lastError, problem = "", attempts = 0, unsent = 0, copies = 0;
   const onCopy = () => copies++;
+  // Such a wait may have been queued behind a holder, who still works if an address only leads astray.
+  const isPending = () => Boolean(body?.wait_ms) && (sent.has(body) || attempts > unsent);
   let slowness = 0; // how long a refused attempt has shown the way to a node to be, with a reserve
   for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
     const number = ++attempts, age = stopwatch(); // A lease counts from the moment at which its request was sent.
@@ -238,16 +245,26 @@ export async function call(cluster, path, body, limit, stop) {
     // The kernel or a proxy can deliver an acquire after the next attempt has been served, or the call has failed.
     const margin = Math.max(Math.min(Math.max(patience, ARRIVAL_MS), limit - elapsed()), slowness);
     if (path === "leases" && margin < Infinity) request.headers.set("Lockd-Not-After", `${Math.ceil(Date.now() + (cluster.skew_ms ?? 0) + margin)}`);
+    const expected = body?.lease || path === "openapi.json" ? undefined : cluster.id;
+    if (expected) request.headers.set("Lockd-Cluster", expected);
     const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
       const {status, ok} = response, time = Number(response.headers?.get("Lockd-Time"));
+      const id = response.headers?.get("Lockd-Cluster") || undefined;
+      if (cluster.endpoints.length === 1) cluster.id ??= id;
+      if (id === cluster.id) cluster.astray = undefined;
+      if (id && expected && id !== expected) {
+        unsent++;
+        await follow(cluster, id, isPending());
+      }
       if (time) cluster.skew_ms = time - Date.now();
       if (status === 408) slowness = time ? 2 * Math.max(margin, age()) : Infinity;
       // A holder does not give up its lease because of the limits or the settings of one node or proxy.
       const isTemporary = status >= 500 || status === 408 || (body?.lease && [404, 421, 429].includes(status));
-      if (isTemporary) throw new Error(`${url}: ${await response.text()}`);
+      if (isTemporary) throw new Error((await response.text()).trim() || `status ${status}`);
       const json = await response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
       if (status === 202 && number < attempts) return; // A later attempt has taken over the wait.
-      reply ??= {...json, ok, age};
+      reply ??= {...json, ok, age, cluster: id};
+      cluster.heard = age;
       cluster.last = node;
       cluster.problem = undefined;
       cluster.unanswered = 0;
@@ -287,6 +304,52 @@ const isAnswered = async (cluster, limit, stop) => !await meetsOutage(call(clust
  */
 async function findNode(cluster, limit, stop) {
   if (cluster.endpoints.length > 1) await isAnswered(cluster, limit, stop);
+}
+
+/**
+ * Asks all endpoints at once. Returns the reply of each, or undefined if it is dead or slow.
+ * @type {(cluster: Cluster) => Promise<({cluster?: string} | undefined)[]>}
+ */
+function probe(cluster) {
+  const done = new AbortController(), elapsed = stopwatch(), limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
+  return cluster.probe ??= Promise.all(cluster.endpoints.map(async (endpoint) => {
+    const reply = await call({...cluster, endpoints: [endpoint]}, "openapi.json", undefined, limit, done.signal)
+      .catch((error) => (error?.attempts ? {} : undefined));
+    sleep(Math.max(PROBE_MS, elapsed()), null, {ref: false}).then(() => done.abort());
+    return reply;
+  })).finally(() => (cluster.probe = undefined));
+}
+
+/**
+ * Compares the cluster ids of the endpoints, and chooses a live one. `seen` is the id in another reply.
+ * @type {(cluster: Cluster, cancel?: AbortSignal, seen?: string) => Promise<void>}
+ */
+export async function identify(cluster, cancel, seen) {
+  if (cluster.endpoints.length === 1 || cluster.id || (cluster.last !== undefined && !seen)) return;
+  const asked = probe(cluster);
+  if (cancel) await Promise.race([asked, sleep(CONFIRM_MS, null, {signal: AbortSignal.any([cancel]), ref: false}).catch(() => {})]);
+  cancel?.throwIfAborted();
+  const replies = await asked, [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
+  if (other) {
+    const members = replies.flatMap((reply, node) => (reply?.cluster ? `${withoutPassword(cluster.endpoints[node])} is in cluster ${reply.cluster}` : []));
+    throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; `
+      + "give endpoints of one cluster only");
+  }
+  cluster.id ??= id;
+  const first = replies.findIndex((reply) => reply && reply.cluster === id);
+  if (first >= 0) cluster.last ??= first;
+}
+
+/**
+ * Moves to the cluster `id` if it has replaced the known one. See "Which cluster" in docs/reference/protocol.md.
+ * @type {(cluster: Cluster, id: string, isPending: boolean) => Promise<void>}
+ */
+async function follow(cluster, id, isPending) {
+  const isOverdue = (cluster.astray ??= stopwatch())() > FOLLOW_MS;
+  const mayMove = () => !cluster.holds && (isOverdue || !isPending) && cluster.id !== id;
+  const ids = mayMove() ? (await probe(cluster)).flatMap((reply) => reply?.cluster ?? []) : [];
+  if (!mayMove() || ids.some((each) => each !== id) || (!isOverdue && 2 * ids.length <= cluster.endpoints.length)) return;
+  Object.assign(cluster, {id, astray: undefined}).onFollow?.(id);
 }
 
 const nextCycle = setImmediate; // A test may replace it later, and a fake that never fires would stop every acquire.
@@ -358,13 +421,15 @@ async function acquire(cluster, {wait_ms = 0, ...request}, waited, cancel) {
   const limit = () => (wait_ms === -1 ? Infinity : wait_ms + timeout_ms - waited());
   if (window < ttl_ms) request.confirm_within_ms ??= window;
   if (wait_ms !== 0) request.poll_ms ??= Math.ceil(window / 5);
-  if (cluster.last === undefined) await findNode(cluster, Math.min(timeout_ms, window) / 4, cancel);
+  await identify(cluster, cancel);
   for (;;) {
     cancel?.throwIfAborted();
     const body = {...request, ttl_ms, secret: randomUUID(), get wait_ms() { return left(); }};
     let grant;
     try {
       grant = await awaitGrant(cluster, body, limit, cancel);
+      await identify(cluster, cancel, grant.cluster); // No endpoint may have named its cluster before.
+      if (grant.cluster && grant.cluster !== cluster.id) throw failure("lost", "the grant came from another cluster");
       // No renewal is due yet. Without one, the wait would count against a maximum hold time.
       const isFresh = !("confirm_within_ms" in body) && grant.ttl_ms >= ttl_ms && grant.age() < ttl_ms / 4;
       if (isFresh && !cancel?.aborted) return grant;
@@ -453,6 +518,8 @@ export async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnre
   if ("ttl_ms" in request || "secret" in request) throw new TypeError("omit ttl_ms and secret; set cluster.ttl_ms");
   if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");
   const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel)), {lease} = grant;
+  cluster.holds = (cluster.holds ?? 0) + 1;
+  ended.signal.addEventListener("abort", () => (cluster.holds = Number(cluster.holds) - 1));
   const left = () => USABLE * grant.ttl_ms - grant.age();
   const lose = (/** @type {string | Error} */ cause) => {
     if (ended.signal.aborted) return;
@@ -473,11 +540,13 @@ export async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnre
     }
   })().catch(lose);
 
+  let isComplete = false; // A second release must not report a loss, because it could overtake the first.
   const release = async () => {
     const wasHeld = held();
+    isComplete ||= wasHeld;
     ended.abort(failure("lost", "the lock was lost", "it was released"));
     // After a 410, the cluster knows how the lease has ended, and a plain release confirms a revocation.
-    const use = isUnused?.() ? "unused" : wasHeld || ended.signal.reason.cause?.code === "lost" ? undefined : "lost";
+    const use = isUnused?.() ? "unused" : isComplete || ended.signal.reason.cause?.code === "lost" ? undefined : "lost";
     if (use === "lost" && grant.ttl_ms < cluster.ttl_ms) {
       // The cluster ends the hold first, so that the next holder is told "max_hold". That leaves the lease's session.
       sleep(Math.min((1 - USABLE) * grant.ttl_ms + Number(request.max_hold_ms) / 50 + CONFIRM_MS, cluster.ttl_ms), null, {ref: false})

@@ -133,6 +133,8 @@ class SessionFsm {
                                          : context_.open_refusal;
   }
 
+  [[nodiscard]] const EndpointErrors& endpoint_errors() const { return context_.endpoint_errors; }
+
   // -- time --
   void OnTime(LocalTime now) { Advance(now); }
   // Another thread looked at its clock and saw the deadline pass before this machine did.

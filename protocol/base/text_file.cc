@@ -1,5 +1,7 @@
 #include "protocol/base/text_file.h"
 
+#include <sys/stat.h>
+
 #include <array>
 #include <cerrno>
 #include <cstdint>
@@ -102,6 +104,12 @@ absl::StatusOr<std::string> ReadSmallFile(absl::string_view kind, const std::str
         absl::StrCat(path, ": not a valid ", kind, ": it is longer than ", mib_max, " MiB"));
   }
   return text;
+}
+
+absl::Status CheckSecretPath(absl::string_view option, const std::string& path) {
+  if (struct stat status{}; stat(path.c_str(), &status) == 0) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("cannot load ", option, ", which must be a path: ", std::strerror(errno)));
 }
 
 }  // namespace lockd

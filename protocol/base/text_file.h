@@ -22,6 +22,10 @@ namespace lockd {
 
 inline constexpr absl::string_view kByteOrderMark = "\xEF\xBB\xBF";
 
+// Fails if there is no such file. The message names `option` instead of the value, which may then be
+// the secret itself.
+[[nodiscard]] absl::Status CheckSecretPath(absl::string_view option, const std::string& path);
+
 }  // namespace lockd
 
 #endif  // LOCKD_PROTOCOL_BASE_TEXT_FILE_H_

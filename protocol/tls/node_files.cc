@@ -150,7 +150,7 @@ class NodeFilesLoader {
 
 NodeTexts ReadNodeFiles(const TlsFiles& files) {
   return {.certificate = ReadTlsFile("certificate", files.certificate),
-          .key = ReadTlsFile("key", files.key),
+          .key = ReadKeyFile(files.key),
           .authority = ReadTlsFile("authority", files.authority),
           .crl = ReadTlsFile("crl", files.crl, kCrlBytesMax)};
 }

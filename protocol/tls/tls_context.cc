@@ -16,6 +16,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "protocol/base/text_file.h"
 #include "protocol/tls/openssl_use.h"
 #include "protocol/tls/tls_peer.h"
 #include "protocol/tls/tls_tickets.h"
@@ -137,6 +138,12 @@ absl::StatusOr<std::string> ReadTlsFile(absl::string_view what, const std::strin
   return text;
 }
 
+absl::StatusOr<std::string> ReadKeyFile(const std::string& path) {
+  absl::Status found = CheckSecretPath("the key (--key or LOCKD_KEY)", path);
+  if (!path.empty() && !found.ok()) return found;
+  return ReadTlsFile("key", path);
+}
+
 absl::StatusOr<TlsTexts> ReadTlsFiles(const TlsFiles& files) {
   if (files.certificate.empty() != files.key.empty()) {
     return absl::InvalidArgumentError(
@@ -149,9 +156,10 @@ absl::StatusOr<TlsTexts> ReadTlsFiles(const TlsFiles& files) {
         "can be verified");
   }
   absl::StatusOr<std::string> certificate = ReadTlsFile("certificate", files.certificate);
-  if (!certificate.ok()) return certificate.status();
-  absl::StatusOr<std::string> key = ReadTlsFile("key", files.key);
+  if (!certificate.ok() && files.certificate != files.key) return certificate.status();
+  absl::StatusOr<std::string> key = ReadKeyFile(files.key);
   if (!key.ok()) return key.status();
+  if (!certificate.ok()) return certificate.status();
   absl::StatusOr<std::string> authority = ReadTlsFile("authority", files.authority);
   if (!authority.ok()) return authority.status();
   return TlsTexts{*std::move(certificate), *std::move(key), *std::move(authority)};

@@ -54,6 +54,8 @@ struct TlsTexts {
 };
 // An error names the file and the problem.
 [[nodiscard]] absl::StatusOr<TlsTexts> ReadTlsFiles(const TlsFiles& files);
+// Like ReadTlsFile, but the error for a missing file omits the path.
+[[nodiscard]] absl::StatusOr<std::string> ReadKeyFile(const std::string& path);
 // Returns "" if `path` is empty. `what` names the file in an error.
 [[nodiscard]] absl::StatusOr<std::string> ReadTlsFile(absl::string_view what,
                                                       const std::string& path,

@@ -114,8 +114,11 @@ bool HasAnyName(X509* certificate, const std::vector<std::string>& hosts) {
   constexpr unsigned kFlags =
       X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT;
   return std::any_of(hosts.begin(), hosts.end(), [certificate](const std::string& host) {
-    return X509_check_ip_asc(certificate, host.c_str(), 0) == 1 ||
-           X509_check_host(certificate, host.data(), host.size(), kFlags, nullptr) == 1;
+    const auto has = [&](size_t size) {
+      return X509_check_host(certificate, host.data(), size, kFlags, nullptr) == 1;
+    };
+    return X509_check_ip_asc(certificate, host.c_str(), 0) == 1 || has(host.size()) ||
+           (host.ends_with('.') && has(host.size() - 1));
   });
 }
 

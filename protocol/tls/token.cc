@@ -30,6 +30,8 @@ std::string DrawToken() {
 }
 
 absl::StatusOr<std::string> ReadTokenFile(const std::string& path) {
+  absl::Status found = CheckSecretPath("the token file (--token-file or LOCKD_TOKEN_FILE)", path);
+  if (!found.ok()) return found;
   const absl::StatusOr<std::string> bytes = ReadSmallFile("token file", path);
   if (!bytes.ok()) return bytes.status();
   std::string token = PlainText(*bytes);

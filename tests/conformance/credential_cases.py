@@ -2,6 +2,7 @@
 
 docs/clients.md lists them for users. credentials_test.py runs them.
 """
+import base64
 import codecs
 from dataclasses import dataclass
 from pathlib import Path
@@ -55,6 +56,7 @@ def generated_cases(folder: Path, other_ca: bytes, token: str) -> list[Case]:
     files: dict[str, File] = {"AUTHORITY": ca, "CERTIFICATE": (folder / "billing-1.crt").read_bytes(),
                               "KEY": (folder / "billing-1.key").read_bytes()}
     line = token + "\r\n"
+    encoded_key = base64.b64encode((folder / "billing-1.key").read_bytes()).decode()
 
     def with_token(content: File) -> dict[str, File]:
         return {"AUTHORITY": ca, "TOKEN_FILE": content}
@@ -77,6 +79,10 @@ def generated_cases(folder: Path, other_ca: bytes, token: str) -> list[Case]:
         Case("an empty token file", with_token(b""), r"16( to |\.\.)256"),
         Case("a token that is too long", with_token(5 * token.encode()), r"16( to |\.\.)256"),
         Case("an unknown token", with_token(2 * PASSWORD.encode()), "unknown|not know|not list"),
+        Case("a token in place of its path", with_token(token), "TOKEN_FILE.*must be a path"),
+        Case("a key in base64 in place of its path", files | {"KEY": encoded_key}, "LOCKD_KEY.*must be a path"),
+        Case("the same as the certificate too", files | {"CERTIFICATE": encoded_key, "KEY": encoded_key}, "must be a path"),
+        Case("the same without a certificate", {"AUTHORITY": ca, "KEY": encoded_key}, "certificate|key|anonymous"),
         Case("a token without TLS", {"TOKEN_FILE": line.encode()}, "needs TLS|https://"),
         # Node.js sends Basic credentials, which only a proxy accepts.
         Case("a password in an endpoint", files, "password|Bearer", endpoint=f"billing:{PASSWORD}@{{}}"),

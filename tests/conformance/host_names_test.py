@@ -1,17 +1,20 @@
 #!/usr/bin/python3
-"""Clients that know only the leader's host name survive its crash while the name server is down. It needs root.
+"""Clients use absolute host names with TLS, and survive a failover while the name server is down. It needs root.
 
 usage: host_names_test.py NAME=COMMAND...    with the adapters of run.py
 """
 import argparse
 import contextlib
 import os
+import subprocess
 import sys
 import time
 import unittest
 from pathlib import Path
 
+import nodes
 from run import parse_with_adapters
+from runner import api_ports
 from runner.adapter import Adapter
 from runner.clients import Client, Oracle
 from runner.clusters import Cluster
@@ -35,7 +38,26 @@ class NamedCluster(Cluster):
         super().start(node, f"--client-advertise={self.names[node]}", *flags, programs=programs)
 
 
+class AbsoluteNode(Cluster):
+    """Its certificate has its name, without the final dot."""
+
+    has_tls = True
+
+    def prepare(self) -> None:
+        subprocess.run([nodes.BIN / "lockd", "certificates", self.folder, "--clients=admin", f"--hosts=node.{DOMAIN}"],
+                       check=True, capture_output=True)
+
+
 class HostNamesTest(unittest.TestCase):
+    def lock_at_an_absolute_name(self, adapters: list[Adapter]) -> None:
+        api_ports.enable()
+        node = AbsoluteNode(self)
+        endpoints = [node.endpoints[0].replace("127.0.0.1", f"node.{DOMAIN}.")]
+        for adapter in adapters:
+            with self.subTest(adapter.name):
+                client = Client(adapter, Oracle(), endpoints, TTL, CALL_TIMEOUT, node.identity("admin"), 0)
+                client.acquire(Lock((client.id,)), wait=0).release()
+
     def fail_over(self, cluster: NamedCluster, adapters: list[Adapter], outage: contextlib.AbstractContextManager[None]) -> None:
         leader = cluster.leader()
         clients = [Client(adapter, Oracle(), [cluster.names[leader]], TTL, CALL_TIMEOUT, {}, 0)
@@ -55,12 +77,13 @@ class HostNamesTest(unittest.TestCase):
                     self.assertTrue(poll(lambda: not cluster.explain(hold.client.id)["holders"]), "the release has not arrived")
         cluster.revive(leader)
 
-    def test_a_failover_needs_no_name_server(self) -> None:
+    def test_host_names(self) -> None:
         cluster = NamedCluster(self, 3)
         adapters = []
         for name, command in COMMANDS.items():
             adapters.append(Adapter(name, command))
             self.addCleanup(adapters[-1].stop)
+        self.lock_at_an_absolute_name(adapters)
         self.fail_over(cluster, adapters, cluster.resolver.stalled(STALL))
         self.fail_over(cluster, adapters, cluster.resolver.failing())
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from .core.link import LinkIdentity
 from .endpoints import Endpoint
-from .tls_files import File, TlsFiles, read_files, remake_context, tls_context
+from .tls_files import File, TlsFiles, check_secret_path, read_files, remake_context, tls_context
 from .versions import Content, Version, Versions
 
 _TOKEN_BYTES_MIN, _TOKEN_BYTES_MAX = 16, 256
@@ -106,6 +106,7 @@ def _token_versions(file: File | None) -> Versions:
         return Versions("token file", "", (b"",), None)
     if not isinstance(file, (str, os.PathLike)):
         raise TypeError(f"token_file must be the path of a file, not {type(file).__name__}")
+    check_secret_path("token_file or LOCKD_TOKEN_FILE", file)
     path = Path(file).absolute()
 
     def read() -> Content:

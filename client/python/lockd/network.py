@@ -22,9 +22,9 @@ class Network:
     def __init__(self, machine: Machine, endpoints: list[Endpoint], identity: Identity) -> None:
         self._machine, self._identity = machine, identity
         self._addresses: dict[Endpoint, Addresses] = {}
-        self._configured_hosts = list(dict.fromkeys(endpoint.host for endpoint in endpoints))
+        self._configured_hosts = list(dict.fromkeys(name for endpoint in endpoints for name in _spellings(endpoint.host)))
         # For each dialed host, the hosts that its certificate may cover. A handshake can check only the first.
-        self._tls_hosts = {host: deque([host]) for host in self._configured_hosts}
+        self._tls_hosts = {host: deque(_spellings(host)) for host in self._configured_hosts}
         self._transports: dict[int, Transport] = {}
         self._dialed: deque[tuple[int, socket.socket | OSError]] = deque()
         self._is_closed = False
@@ -153,7 +153,7 @@ class Network:
             if self._is_closed:
                 self._discard_dialed()
 
-        hosts = self._tls_hosts.setdefault(endpoint.host, deque([endpoint.host, *self._configured_hosts]))
+        hosts = self._tls_hosts.setdefault(endpoint.host, deque([*_spellings(endpoint.host), *self._configured_hosts]))
         self._transports[link_id] = Transport(hosts[0], context, used)
         try:
             threading.Thread(target=connect, name="lockd dial", daemon=True).start()
@@ -214,3 +214,8 @@ class Network:
             if transport.events:
                 self._selector.unregister(transport.socket)
             transport.socket.close()
+
+
+def _spellings(host: str) -> list[str]:
+    """Returns the names that a certificate may have for a host. Few have the final dot of an absolute name."""
+    return [host[:-1], host] if host.endswith(".") else [host]

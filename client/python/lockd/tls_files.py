@@ -50,9 +50,13 @@ def tls_context(authority: File, certificate: File | None = None, key: File | No
             self.lockd_files = None
             super().set_default_verify_paths()
 
-    names = ", ".join(str(file) for file in (authority, certificate, key) if file)
+    names = ", ".join(str(file) for file in (authority, certificate, certificate and key) if file)
     if "-----BEGIN" in names:
         raise ValueError("a CA, certificate or key must be a path, not the content of the file")
+    try:
+        check_secret_path("key or LOCKD_KEY" if key else "certificate or LOCKD_CERTIFICATE", certificate and (key or certificate))
+    except OSError as error:
+        raise ValueError(error.strerror) from error
     context = Context(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.hostname_checks_common_name = False
@@ -66,6 +70,15 @@ def tls_context(authority: File, certificate: File | None = None, key: File | No
         raise ValueError(f"cannot load the TLS files {names}: {_explain(error, key or certificate)}") from error
     context.lockd_files = files
     return context
+
+
+def check_secret_path(option: str, file: File | None) -> None:
+    """Raises OSError if there is no such file. The error omits the value, which may be the secret itself."""
+    try:
+        if file:
+            os.stat(file)
+    except OSError as error:
+        raise OSError(error.errno, f"cannot load {option}, which must be a path: {error.strerror}") from None
 
 
 def _explain(error: Exception, key: File | None) -> str:

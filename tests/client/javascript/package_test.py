@@ -73,6 +73,20 @@ class Package(SharedClusterTest):
               assert.deepEqual(seen, [true, true]);
             }""")
 
+    def test_endpoints_are_compared_unless_they_are_dead_or_name_no_cluster(self):
+        self.run_program(f"""
+            const [own, other, dead] = {[f"http://{it}" for it in (self.cluster.apis[0], Cluster(self, 1).apis[0], free_address(self))]};
+            const send = fetch, create = (...endpoints) => new Client({{endpoints, timeoutMs: 60_000, log: assert.fail}});
+            await create(dead, own).withLock(name, () => {{}});
+            const late = create(own, other);
+            globalThis.fetch = (url, init) => (url.startsWith(other) ? Promise.reject(new Error("down")) : send(url, init));
+            await late.withLock(name, () => {{}});
+            let failures = 2; // The other cluster appears while this one is briefly down.
+            globalThis.fetch = (url, init) => (url.startsWith(own) && failures-- > 0 ? Promise.reject(new Error("down")) : send(url, init));
+            await late.withLock(name, async (lock) => assert.equal((await client.leader(name)).token, lock.token));
+            globalThis.fetch = (...words) => send(...words).then(({{body, status}}) => new Response(body, {{status}}));
+            await create(own, other).withLock(name, () => {{}});""")
+
     def test_a_wrong_clock_costs_only_a_retry(self):
         self.run_program("""
             const {now} = Date, send = fetch, refusals = [];

@@ -61,6 +61,19 @@ class Renewals(unittest.TestCase):
     def test_a_failover_needs_no_successful_look_up(self) -> None:
         self.fail_over('dns.lookup = (name, options, done) => setImmediate(done, Object.assign(new Error(), {code: "ENOTFOUND"}));')
 
+    def test_a_holder_leaves_a_frozen_address_of_its_https_name(self) -> None:
+        cluster = SecureCluster(self, 1)
+        frozen = self.enterContext(Forwarder(cluster.apis))
+        self.enterContext(Forwarder(cluster.apis, address=frozen.address.replace("127.0.0.1", "127.0.0.2")))
+        process = self.start(cluster, f"""
+            const all = ["127.0.0.1", "127.0.0.2"].map((address) => ({{address, family: 4}}));
+            dns.lookup = (name, options, done) => setImmediate(done, null, options.all ? all : all[0].address, 4);
+            await new Client({{endpoints: "https://{frozen.address.replace('127.0.0.1', 'localhost')}", log: assert.fail}})
+              .withLock("a", () => awaitTest().then(() => sleep(11_000)));
+            process.exit();""")
+        frozen.cut()
+        self.finish(process)
+
     def test_the_fetch_of_the_program_is_still_used_while_look_ups_fail(self) -> None:
         """Only that `fetch` knows the way to the node. It is so slow that the client also tries the known address."""
         cluster = SecureCluster(self, 1)

@@ -367,7 +367,7 @@ class CoreTest(unittest.TestCase):
         self.nodes["b"] = restored
         self.run_for(1)
         for each in (waiter, self.acquire(1)):
-            self.assert_fails(each, lockd.Unavailable, "all endpoints now belong to another cluster")
+            self.assert_fails(each, lockd.errors.OtherCluster, "all endpoints now belong to another cluster")
         self.nodes["a"] = {}
         self.assertTrue(self.acquire(1).token)
 

@@ -10,6 +10,21 @@ from nodes import TIMEOUT, Cluster, eventually, free_address
 
 
 class TwoClustersTest(unittest.TestCase):
+    def test_follows_a_restore_to_fewer_nodes_and_restarts_its_watch(self) -> None:
+        self.enterContext(mock.patch("lockd.core.finder._FOLLOW_AFTER", 2))
+        cluster = Cluster(self, 1, "--segment-bytes=1MiB")
+        cluster.ask("snapshot", "save", "backup")
+        client = self.enterContext(lockd.Client([*cluster.endpoints, free_address(self)], ttl=3600, timeout=TIMEOUT))
+        for _ in range(20):  # The watch's position is then beyond the restored log.
+            client.lock("a").release()
+        watch = client.watch("a")
+        cluster.restore(0, "backup")
+        with self.assertLogs("lockd") as logs:
+            self.assertRaisesRegex(lockd.Unavailable, "another cluster", client.lock, "a")
+            with client.lock("a", wait=0):
+                self.assertEqual([next(watch).kind for _ in range(2)], ["restart", "state"])
+        self.assertIn("following a new cluster", str(logs.output))
+
     def test_refuses_endpoints_of_two_clusters(self) -> None:
         self.enterContext(mock.patch("lockd.core.finder._PROBE_GRACE", TIMEOUT))  # for a loaded machine
         clusters = [Cluster(self, 1, "--segment-bytes=1MiB"), Cluster(self, 1, "--segment-bytes=1MiB")]

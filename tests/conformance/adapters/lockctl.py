@@ -41,6 +41,7 @@ class Request:
         self._id = request.id
         self.commands: queue.SimpleQueue[str] = queue.SimpleQueue()
         self._echoes: queue.SimpleQueue[bool] = queue.SimpleQueue()
+        self._errors: list[str] = []
         self._has_process = threading.Event()
         threading.Thread(target=self._run, args=(command_line(client, request),), daemon=True).start()
 
@@ -55,11 +56,13 @@ class Request:
         process = self._process
         assert process.stdin and process.stdout and process.stderr
         with process:
+            self._logger = threading.Thread(target=self._read_errors, daemon=True)
+            self._logger.start()
             token = process.stdout.readline().decode()
             if not token:
-                message = process.stderr.read().decode(errors="replace")
+                self._logger.join()
                 status = process.wait()
-                emit("failed", self._id, _REASONS.get(status, "error"), f"status {status}:", message)
+                emit("failed", self._id, _REASONS.get(status, "error"), f"status {status}:", "".join(self._errors))
                 return
             emit("granted", self._id, token)
             reader = threading.Thread(target=self._read_echoes, daemon=True)
@@ -74,15 +77,20 @@ class Request:
             reader.join()
             emit("released", self._id, "lost" if process.wait() == _LOCK_LOST else "ok")
 
+    def _read_errors(self) -> None:
+        for line in self._process.stderr or ():
+            self._errors.append(line.decode(errors="replace"))
+            sys.stderr.write(self._errors[-1])
+
     def _read_echoes(self) -> None:
-        assert self._process.stdout and self._process.stderr
+        assert self._process.stdout
         while byte := self._process.stdout.read(1):
             if byte == b"J":
                 emit("jeopardy", self._id)
             else:
                 self._echoes.put(True)
         self._echoes.put(False)
-        sys.stderr.write(self._process.stderr.read().decode(errors="replace"))
+        self._logger.join()
         if self._process.wait() == _LOCK_LOST:
             emit("lost", self._id)
 
@@ -93,7 +101,7 @@ def main() -> None:
     clients: dict[str, Open] = {}
     requests: dict[str, Request] = {}
     # Each hold has its own process, and TERM cannot be taken back.
-    emit("ready", "early-close", "election", "exit", "future", "mutex", "ownership", "recovery")
+    emit("ready", "early-close", "election", "exit", "future", "mutex", "one-cluster", "ownership", "recovery")
     for command in read_commands():
         match command:
             case Open():

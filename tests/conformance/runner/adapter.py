@@ -13,8 +13,8 @@ from .verdicts import TIMEOUT, Rule, Violation, poll
 
 # Even a library may lack these. "election" is the option next-term, "term" is form=election, and "term-options" are lock
 # options for it.
-OPTIONAL_FEATURES = frozenset({"early-close", "election", "exit", "future", "mutex", "native", "once", "term", "term-options"})
-FEATURES = OPTIONAL_FEATURES | {"at-least", "background", "cancel", "cluster-id", "grace", "jeopardy", "log", "max-hold",
+OPTIONAL_FEATURES = frozenset({"early-close", "election", "exit", "future", "mutex", "native", "once", "one-cluster", "term", "term-options"})
+FEATURES = OPTIONAL_FEATURES | {"at-least", "background", "cancel", "grace", "jeopardy", "log", "max-hold",
                                 "ownership", "pause", "recovery", "reload", "renewal", "tls"}
 
 # Receives the event and the fields after the id, on the adapter's reader thread.

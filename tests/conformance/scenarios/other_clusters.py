@@ -1,11 +1,13 @@
-"""Two clusters would grant the same lock twice, so a client must not move from one to the other."""
+"""Two clusters would grant the same lock twice, so a client moves to another only if that has replaced its own."""
 import time
 import unittest
 
 from runner.clients import Request
 from runner.clusters import Cluster, TunnelledNode
 from runner.scenario import SHORT_CALL_TIMEOUT, SHORT_TTL, Run, scenario
-from runner.verdicts import Rule, Violation, poll, sleep_until
+from runner.verdicts import TIMEOUT, Rule, Violation, poll, sleep_until
+
+FOLLOW_AFTER = 60.0
 
 
 def start_other_cluster(run: Run) -> Cluster:
@@ -17,14 +19,16 @@ def expect_not_granted_by(other: Cluster, request: Request) -> None:
         raise Violation(Rule.WRONG_CLUSTER, f"{request} was granted by the other cluster")
 
 
-@scenario(cluster=TunnelledNode, needs=["cluster-id"])
+@scenario(cluster=TunnelledNode)
 def endpoint_moves_to_other_cluster(run: Run) -> None:
     """If the address of a waiter starts to lead to another cluster, even its next session does not lock there."""
     other = start_other_cluster(run)
     proxy = run.proxy()
     lock = run.new_lock()
     blocker = run.rival().acquire(lock)
-    [waiter] = run.queue_all(run.client([proxy.address], SHORT_TTL, SHORT_CALL_TIMEOUT), [lock])
+    client = run.client([proxy.address], SHORT_TTL, SHORT_CALL_TIMEOUT)
+    client.acquire(run.new_lock()).release()  # An HTTP client learns its cluster only from a reply.
+    [waiter] = run.queue_all(client, [lock])
     proxy.reconnect(other.endpoints[0])
     deadline = time.monotonic() + SHORT_TTL + 2 * SHORT_CALL_TIMEOUT
     poll(lambda: waiter.result or not run.entries(waiter, "queue"))
@@ -40,6 +44,40 @@ def endpoint_moves_to_other_cluster(run: Run) -> None:
         waiter.release()
     else:
         waiter.expect_failed("unavailable", "invalid", "error")
+
+
+@scenario(cluster=TunnelledNode, needs=["one-cluster"])
+def holder_stays_in_its_cluster(run: Run) -> None:
+    """While a client holds a lock, it takes none in another cluster, however long its address leads there."""
+    other = start_other_cluster(run)
+    proxy = run.proxy()
+    client = run.client([proxy.address], 600, SHORT_CALL_TIMEOUT)
+    hold = client.acquire(run.new_lock())
+    proxy.reconnect(other.endpoints[0])
+    for pause in 0, FOLLOW_AFTER + 1, 0:
+        time.sleep(pause)
+        request = client.request(run.new_lock(), wait=0)
+        request.await_result()
+        expect_not_granted_by(other, request)
+    proxy.reconnect(run.cluster.endpoints[0])
+    hold.expect_held()
+    hold.release()
+
+
+@scenario(needs=["election"], own_cluster=True)
+def restore_under_an_election(run: Run) -> None:
+    """A leader is elected again in the restored cluster, and its client can lock there."""
+    cluster = run.cluster
+    run.group.together(lambda: cluster.ask("snapshot", "save", "backup"))
+    client = run.client(ttl=2 * SHORT_TTL)
+    first, second = client.acquire_and_repeat(run.new_lock(), "next-term")
+    run.group.together(lambda: cluster.restore(0, "backup"))
+    first.expect_lost()
+    first.release(is_lost=True)
+    second.await_result(FOLLOW_AFTER + TIMEOUT)
+    second.expect_granted()
+    second.release()
+    client.acquire(run.new_lock()).release()
 
 
 class MisdirectingCluster(Cluster):
@@ -63,7 +101,7 @@ def redirect_to_other_cluster(run: Run) -> None:
     request.release()
 
 
-@scenario(needs=["cluster-id"])
+@scenario()
 def endpoints_of_two_clusters(run: Run) -> None:
     """A client refuses a list of endpoints that belong to two clusters."""
     endpoints = run.cluster.endpoints + start_other_cluster(run).endpoints

@@ -4,7 +4,7 @@ import time
 
 from runner.clients import Request
 from runner.clusters import TunnelledNode
-from runner.scenario import SHORT_TTL, TTL, Run, scenario
+from runner.scenario import SHORT_CALL_TIMEOUT, SHORT_TTL, TTL, Run, scenario
 from runner.verdicts import Rule, Violation, poll, sleep_until
 
 WARNING_DELAY = 10.0
@@ -106,3 +106,37 @@ def unfinished_future(run: Run) -> None:
         expect_logged_once(hold, "unfinished")
     hold.release()
     run.expect_gone(hold)
+
+
+def _expect_outage_warning(run: Run) -> None:
+    def lines() -> list[str]:
+        return [line for line in run.subject.log if re.search("still waiting|trying again", line)]
+
+    poll(lines, 2 * WARNING_DELAY + _LOG_TIMEOUT)
+    time.sleep(WARNING_DELAY + 2)
+    if len(lines()) != 1 or not re.search("127.0.0.1|no lockd node replies", lines()[0]):
+        raise Violation(Rule.WARNING, f"{run.subject.name}: expected one warning with the cause, got {lines()}", _LOG_TIMEOUT / 2)
+
+
+@scenario(cluster=TunnelledNode, needs=["log"], own_process=True)
+def outage_warns(run: Run) -> None:
+    """If the cluster falls silent during a long wait, the client warns once, even if its TTL and timeout are long."""
+    proxy, lock = run.proxy(), run.new_lock()
+    blocker = run.rival().acquire(lock)
+    [waiter] = run.queue_all(run.client([proxy.address], 600, 600), [lock])
+    time.sleep(WARNING_DELAY + 1)
+    proxy.cut()
+    _expect_outage_warning(run)
+    proxy.restore()
+    run.hand_over(blocker, [waiter])
+
+
+@scenario(cluster=TunnelledNode, needs=["log", "election"], own_process=True)
+def election_without_a_cluster_warns(run: Run) -> None:
+    proxy = run.proxy()
+    proxy.cut()
+    term = run.client([proxy.address], timeout=SHORT_CALL_TIMEOUT).request(run.new_lock(), options=["form=election"])
+    _expect_outage_warning(run)
+    proxy.restore()
+    term.expect_granted()
+    term.release()

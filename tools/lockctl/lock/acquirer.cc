@@ -51,6 +51,7 @@ Acquirer::Acquirer(boost::asio::io_context& context, Client& client, const Argum
       wait_report_(context, client, lock.claims, ReportsProgress(arguments, lock)),
       pause_(context) {
   if (lock.command.empty() && lock.session.ttl > kConfirmWithin) confirm_within_ = kConfirmWithin;
+  if (!lock.quiet) internal::Internals::SharedOf(client)->waits->set_on_outage(PrintMessage);
 }
 
 void Acquirer::Start() {

@@ -6,7 +6,7 @@ from typing import Any
 
 from .. import lock_pb2 as pb
 from ..endpoints import Endpoint, parse_endpoints
-from ..errors import Refused, Unavailable
+from ..errors import OtherCluster, Refused, Unavailable
 from . import wire
 from .link import Link
 from .operations import NEVER, Config, Outputs
@@ -19,6 +19,7 @@ _PROBE_GRACE = 0.3  # seconds that the other endpoints have after the first repl
 _SIMPLE_AFTER = 0.5  # seconds for which old followers must name a leader before hellos ask for their kind of relay
 _POLL_TIMEOUT = 1.5
 _REST_MAX = 10.0  # seconds for which kept connections replace dials that might reach other nodes
+_FOLLOW_AFTER = 60.0  # seconds for which the endpoints must have led only to another cluster
 _LEARNED_MAX = 16
 _ROUND_TRIP_MAX = 0.6  # A longer time comes from a slow node or a paused process, and not from the network.
 _LONG_SLOTS = ("first", "second")
@@ -47,6 +48,7 @@ class LeaderFinder:
         self._backoff, self._move_pause, self._round_trip = _BACKOFF_MIN, _MOVE_PAUSE_MIN, 0.0
         self._errors: dict[Endpoint, str] = {}  # since a leader last served a request
         self._failures: dict[Endpoint, str] = {}  # in this search: "transient", "permanent" or "foreign"
+        self._follow_at = NEVER  # Another cluster's reply sets it, and any reply of this one clears it.
         self._warned: set[Endpoint] = set()
         self._members: list[Endpoint | None] = []
         self._rests: dict[Endpoint, tuple[int, float]] = {}  # the node that has answered, and the end of the rest
@@ -58,6 +60,19 @@ class LeaderFinder:
     @property
     def is_searching(self) -> bool:
         return self._started_at != NEVER
+
+    @property
+    def may_follow(self) -> bool:
+        """Call it after OtherCluster. An older search must fail, because its requests may have begun in the old cluster."""
+        return self._started_at >= self._follow_at
+
+    def forget_cluster(self) -> None:
+        self._outputs.warnings.append(f"following a new cluster: the endpoints have not led to cluster {self.cluster_id} for a minute")
+        self.stop()
+        self.on_progress()
+        self.on_members([])
+        self._warned.clear()
+        self.cluster_id, self._leader = 0, None
 
     def due_at(self) -> float:
         """Returns when the search or the move needs its next step."""
@@ -71,7 +86,7 @@ class LeaderFinder:
         """Starts the dials that are due, or returns the link to use. Raises LockdError if waiting cannot help."""
         self._started_at = min(self._started_at, now)
         self._end_overdue_dials(now)
-        self._check_failures()
+        self._check_failures(now)
         if not self.cluster_id:
             self._probe(now)
         found = self._choose(now) if self.cluster_id else None
@@ -106,7 +121,7 @@ class LeaderFinder:
 
     def on_progress(self) -> None:
         """Records that a leader has served a request."""
-        self._backoff = _BACKOFF_MIN
+        self._backoff, self._follow_at = _BACKOFF_MIN, NEVER
         self._errors.clear()
 
     def on_members(self, members: Any) -> None:
@@ -153,7 +168,7 @@ class LeaderFinder:
         elif self.cluster_id not in (0, message.cluster_id):  # The dial began before the cluster id was known.
             self._reject_foreign(dial, f"its cluster id is {message.cluster_id}", now)
         else:
-            dial.hello, dial.ends_at = message, NEVER
+            dial.hello, dial.ends_at, self._follow_at = message, NEVER, NEVER
             dial.is_relay = dial.is_simple or message.leader.node_id != message.node_id
             dial.on_heard(now)
             if not dial.kept_node:
@@ -257,13 +272,14 @@ class LeaderFinder:
             self._failures.setdefault(dial.endpoint, "transient")
             self._round_at = now
 
-    def _check_failures(self) -> None:
+    def _check_failures(self, now: float) -> None:
         kinds = {self._failures.get(endpoint) for endpoint in self._endpoints}
         if kinds == {"permanent"} and not self.cluster_id:
             raise Unavailable(f"cannot connect with these settings: {self.describe_errors()}")
-        if kinds == {"foreign"} and all(address in self._failures for address in self._learned):
-            raise Unavailable("all endpoints now belong to another cluster, as after a restore; create a new client to "
-                              f"use it ({self.describe_errors()})")
+        is_replaced = kinds == {"foreign"} or ("foreign" in kinds and None not in kinds and now >= self._follow_at)
+        if is_replaced and all(address in self._failures for address in self._learned):
+            raise OtherCluster("all endpoints now belong to another cluster, as after a restore; the client follows it "
+                               f"after a minute, once its locks have ended ({self.describe_errors()})")
 
     def _probe(self, now: float) -> None:
         """Sets the cluster id once some endpoints have replied, and the others have had their time."""
@@ -313,6 +329,8 @@ class LeaderFinder:
         error = f"this node belongs to another cluster, but the client expects {self.cluster_id} ({detail})"
         if dial.endpoint not in self._endpoints:
             error += "; it is a node's advertised address, so correct --client-advertise on the nodes"
+        elif self.is_searching:
+            self._follow_at = min(self._follow_at, now + _FOLLOW_AFTER)
         if dial.endpoint not in self._warned:
             self._warned.add(dial.endpoint)
             self._outputs.warnings.append(f"skipping {dial.endpoint}: {error}")

@@ -7,7 +7,7 @@ from random import Random
 from typing import Any
 
 from .. import lock_pb2 as pb
-from ..errors import LockdError, LockLost, Unavailable
+from ..errors import LockdError, LockLost, OtherCluster, Unavailable
 from . import wire
 from .finder import LeaderFinder
 from .link import LONG_POLL, Link, LinkIdentity
@@ -15,6 +15,7 @@ from .locks import busy, not_granted, refusal
 from .operations import NEVER, Acquire, Call, Config, Drain, Failure, Operation, Outputs, Release, SetValue
 from .session import Session
 
+_WARN_AFTER = 10.0  # seconds of a wait without a cluster
 _REPLY_SLACK = 0.5  # seconds after the end of a wait in which the cluster's own verdict can still arrive
 _DRAIN_TIMEOUT = 5.0
 _REOPEN_PAUSE = 0.05
@@ -68,7 +69,7 @@ class Machine:
         if isinstance(operation, Acquire):
             operation.submitted_at, operation.wait_until = now, now + operation.spec.wait
             self._open_session(now).locks.add(operation)
-            timeout = min(timeout, operation.spec.wait + _REPLY_SLACK, self._config.connect_timeout)
+            timeout = min(timeout, operation.spec.wait + _REPLY_SLACK, self._config.connect_timeout, _WARN_AFTER)
         elif isinstance(operation, Release):
             self._release(operation)
         elif isinstance(operation, SetValue):
@@ -272,11 +273,12 @@ class Machine:
         if now >= give_up_at:
             self.fail(acquire, busy(acquire) if is_waiting else not_granted(Unavailable, acquire, cause))
             return
-        if not is_waiting and now >= max(timeout_at, self._warned_at + 60):
+        interval = min(self._config.timeout, _WARN_AFTER)
+        if not is_waiting and now >= max(acquire.submitted_at + interval, self._warned_at + 60):
             self._warned_at = now
             self.outputs.warnings.append(f"still waiting for lock '{acquire.spec.name}': {cause}")
         wait_ends_at = acquire.wait_until + _REPLY_SLACK
-        self._set_timer(acquire, min(give_up_at, now + self._config.timeout, wait_ends_at if now < wait_ends_at else NEVER))
+        self._set_timer(acquire, min(give_up_at, now + interval, wait_ends_at if now < wait_ends_at else NEVER))
 
     # ---- The connection
 
@@ -326,9 +328,7 @@ class Machine:
         try:
             found = finder.search(now) if must_search else finder.move_to_leader(now)
         except LockdError as error:
-            finder.stop()
-            finder.back_off(now)
-            self._fail_all(type(error), str(error))
+            self._end_search(error, now)
             return now
         if not found:
             return min(wake_at, finder.due_at())
@@ -336,6 +336,18 @@ class Machine:
             self._slowdown = min(2 * self._slowdown, _SLOWDOWN_MAX)
         self._set_link(found)
         return now
+
+    def _end_search(self, error: LockdError, now: float) -> None:
+        finder, opened = self._finder, [session for session in self._sessions if session.id]
+        if isinstance(error, OtherCluster) and finder.may_follow and not any(session.locks.has_holds() for session in opened):
+            finder.forget_cluster()
+            self._set_link(None)
+            for session in opened:
+                session.end("its cluster was replaced")
+        else:
+            finder.stop()
+            finder.back_off(now)
+            self._fail_all(type(error), str(error))
 
     def _fail_all(self, kind: type[LockdError], cause: str) -> None:
         for call in list(self._calls):
@@ -439,7 +451,7 @@ class Machine:
                 kind = Unavailable
             self.fail(call, Failure(kind, f"{call.subject}: {wire.text(reply.message)}"))
         else:
-            call.reply = reply
+            call.reply, call.cluster_id = reply, self.cluster_id
             self._calls.discard(call)
             self.outputs.complete(call)
             if call.opcode == wire.WATCH and not reply.events:

@@ -124,6 +124,7 @@ class SetValue(Operation):
 class Call(Operation):
     """A read. It needs no session, and is repeated after a failover."""
     reply: Any = None
+    cluster_id = 0  # of the reply
     throttle = ""  # the node's message, if the call had to wait for the quota of requests
 
     def __init__(self, opcode: int, request: Any, subject: str, is_optional: bool = False) -> None:

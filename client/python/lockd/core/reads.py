@@ -74,13 +74,14 @@ class WatchCursor:
         self.events: deque[Event] = deque()
         self.is_started = False
         self._name, self._prefix = name, prefix
-        self._index = self._event_count = 0
+        self._cluster_id = self._index = self._event_count = 0
         self._state_index: dict[bytes, int] = {}  # Events up to this index are already part of the lock's initial state.
         self._state_index_max = 0
 
     def start(self) -> Read[None]:
         """Reads the current position and the holds that exist."""
-        index = (yield from self._watch(0, 0, 0)).through_index
+        yield (call := self._watch(0, 0, 0))
+        index = call.reply.through_index
         names = [self._name] if self._name else [record.lock_id for record in (yield from _list(self._prefix))]
         holders, state_index, truncated = {}, {}, set()
         for name in names:
@@ -97,16 +98,17 @@ class WatchCursor:
         state = [Event("state", state_index[name], records.decode(name), each.owner, each.session_id, each.token, each.mode,
                        each.value) for name in names for each in holders[name]]
         self.events += [Event("restart", index), *state] if self.is_started else state
-        self._index, self._event_count, self.is_started = index, 0, True
+        self._cluster_id, self._index, self._event_count, self.is_started = call.cluster_id, index, 0, True
         self._state_index, self._state_index_max = state_index, max(state_index.values(), default=0)
 
     def poll(self, seconds: float) -> Read[None]:
         """Waits for events, and appends them to `events`. Waits for `seconds`, but at most for LONG_POLL."""
         position = self._index, self._event_count
-        reply = yield from self._watch(*position, int(1000 * max(min(seconds, LONG_POLL), 0)))
+        yield (call := self._watch(*position, int(1000 * max(min(seconds, LONG_POLL), 0))))
+        reply = call.reply
         if position != (self._index, self._event_count):
             return  # Another task has polled in the meantime.
-        if reply.is_gone:
+        if reply.is_gone or call.cluster_id != self._cluster_id:
             yield from self.start()
             return
         self.events += [records.event(each) for each in reply.events if each.index > self._state_index.get(each.lock_id, 0)]
@@ -114,10 +116,10 @@ class WatchCursor:
         if self._index >= self._state_index_max:
             self._state_index = {}
 
-    def _watch(self, index: int, event_count: int, wait_ms: int) -> Read[Any]:
+    def _watch(self, index: int, event_count: int, wait_ms: int) -> Call:
         request = pb.WatchRequest(name=self._name, prefix=self._prefix, after_index=index, after_events=event_count,
                                   wait_ms=wait_ms)
-        return _call(wire.WATCH, request, f"the watch of '{wire.text(self._name or self._prefix)}' has failed")
+        return Call(wire.WATCH, request, f"the watch of '{wire.text(self._name or self._prefix)}' has failed")
 
 
 def leader(name: bytes) -> Read[Holder | None]:

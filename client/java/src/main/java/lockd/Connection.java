@@ -172,7 +172,8 @@ final class Connection {
   }
 
   private Socket secure(SSLContext context, Endpoint endpoint) throws IOException, GeneralSecurityException {
-    SSLSocket tls = (SSLSocket) context.getSocketFactory().createSocket(socket, endpoint.host(), endpoint.port(), true);
+    String host = endpoint.host().replaceFirst("\\.$", ""); // The JDK sends no server name that ends with a dot.
+    SSLSocket tls = (SSLSocket) context.getSocketFactory().createSocket(socket, host, endpoint.port(), true);
     SSLParameters parameters = tls.getSSLParameters();
     parameters.setProtocols(new String[] {"TLSv1.3"});
     parameters.setEndpointIdentificationAlgorithm("HTTPS");

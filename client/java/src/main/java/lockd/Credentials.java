@@ -5,7 +5,9 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.file.FileSystemException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.util.ArrayList;
@@ -49,6 +51,8 @@ final class Credentials {
 
   Credentials(Sources sources) {
     this.sources = sources;
+    checkSecretPath("the key or LOCKD_KEY", sources.key);
+    checkSecretPath("tokenFile or LOCKD_TOKEN_FILE", sources.tokenFile);
     try {
       newest = working = new Version(read(sources.authority, null), read(sources.certificate, null),
           read(sources.key, null), readToken(null));
@@ -122,6 +126,17 @@ final class Credentials {
     }
     LockRequest.encode("the access token", token, 16, 256);
     return token;
+  }
+
+  /** The exception omits the value: if there is no such file, it may be the secret itself. */
+  private static void checkSecretPath(String option, Path file) {
+    try {
+      if (file != null) Files.size(file);
+    } catch (IOException e) {
+      String reason = e instanceof FileSystemException it && it.getReason() != null ? it.getReason() : e.getClass().getName();
+      throw new IllegalArgumentException("cannot load " + option + ", which must be a path: " + reason,
+          e instanceof NoSuchFileException ? new NoSuchFileException(option) : new IOException(reason));
+    }
   }
 
   private static String read(Path file, String previous) throws IOException {

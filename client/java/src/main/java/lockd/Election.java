@@ -62,7 +62,7 @@ public final class Election {
    */
   public void run(String value, Task task) throws InterruptedException {
     while (true) {
-      Hold term = campaign(value);
+      Hold term = campaignInAnyCluster(value);
       try (term) {
         task.lead(term);
       } catch (InterruptedException e) {
@@ -159,6 +159,18 @@ public final class Election {
       if (e.getCause() instanceof Error cause) throw cause;
       if (!(e.getCause() instanceof InterruptedException cause)) throw new IllegalStateException(e.getCause());
       if (!term.state.isLost()) throw cause;
+    }
+  }
+
+  /** After a restore, campaigns fail until the client follows the new cluster. */
+  private Hold campaignInAnyCluster(String value) throws InterruptedException {
+    while (true) {
+      try {
+        return campaign(value);
+      } catch (LockdException e) {
+        if (!e.isOtherCluster) throw e;
+        Thread.sleep(1000);
+      }
     }
   }
 }

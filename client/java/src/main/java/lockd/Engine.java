@@ -32,6 +32,7 @@ final class Engine {
   private static final long CLOSE_TIMEOUT = 5 * SECOND;
   private static final long REOPEN_PAUSE = 50 * MILLISECOND;
   private static final long IDLE_MAX = 10 * SECOND;
+  private static final long WARN_AFTER = 10 * SECOND; // of a wait without a cluster
   private static final long WARNING_INTERVAL = 60 * SECOND;
   private static final int SLOWDOWN_MAX = 8;
 
@@ -113,7 +114,7 @@ final class Engine {
     Read read = new Read(subject, opcode, payload, settings.clock().now(), timeout);
     update(() -> {
       reads.add(read);
-      if (isClosed) failAll(CLOSED, "the client is closed");
+      if (isClosed) failAll(CLOSED, "the client is closed", false);
     });
     try {
       wakeups.await(read.result);
@@ -135,7 +136,7 @@ final class Engine {
       isClosed = true;
       holdsOfClosers.add(own);
       closeReturnsAt = Math.min(closeReturnsAt, now + settings.timeout());
-      failAll(CLOSED, "the client is closed");
+      failAll(CLOSED, "the client is closed", false);
       for (Session session : sessions) {
         session.isRetired = true;
         session.locks.open.loseAll("the client was closed");
@@ -338,7 +339,7 @@ final class Engine {
     for (Read read : reads) {
       if (now >= read.deadline) {
         read.fail(UNAVAILABLE, read.overload != null ? read.overload : describeOutage());
-      } else if (read.deadline >= Clock.NEVER && now >= read.startedAt + settings.timeout()) {
+      } else if (read.deadline >= Clock.NEVER && now >= read.startedAt + Math.min(settings.timeout(), WARN_AFTER)) {
         warnOfOutage(read.subject);
       }
     }
@@ -355,7 +356,7 @@ final class Engine {
         waiter.fail(UNAVAILABLE, describeOutage());
       }
       session.locks.withdraw(waiter, now);
-    } else if (!isQueued && now >= timeoutAt) {
+    } else if (!isQueued && now >= Math.min(timeoutAt, waiter.submittedAt + WARN_AFTER)) {
       warnOfOutage(waiter.request);
     }
   }
@@ -366,11 +367,11 @@ final class Engine {
     Threads.warn("still waiting for " + subject + ": " + describeOutage(), null);
   }
 
-  private void failAll(LockdException.Reason reason, String cause) {
+  private void failAll(LockdException.Reason reason, String cause, boolean isOtherCluster) {
     for (Read read : reads) read.fail(reason, cause);
     reads.clear();
     for (Session session : sessions) {
-      for (Waiter waiter : session.locks.withdrawAll(now)) waiter.fail(reason, cause);
+      for (Waiter waiter : session.locks.withdrawAll(now)) waiter.fail(reason, cause, isOtherCluster);
     }
   }
 
@@ -415,9 +416,21 @@ final class Engine {
       if (wasOnlySlow) slowdown = Math.min(2 * slowdown, SLOWDOWN_MAX);
       setLink(found);
     } catch (LockdException e) {
+      endSearch(e);
+    }
+  }
+
+  private void endSearch(LockdException error) {
+    if (finder.mayFollow(error) && sessions.stream().allMatch(session -> session.locks.open.isEmpty())) {
+      finder.forgetCluster();
+      setLink(null);
+      for (Session session : sessions) {
+        if (session.id() != 0) session.locks.fatalError = "its cluster was replaced";
+      }
+    } else {
       finder.stop();
       finder.backOff(now);
-      failAll(e.reason(), e.getMessage());
+      failAll(error.reason(), error.getMessage(), error.isOtherCluster);
       lostSessions.clear();
       for (Session session : sessions) session.hasEnded |= session.hasExpired;
     }

@@ -32,6 +32,7 @@ final class LeaderFinder {
   private static final long ROUND_TRIP_MAX = 600 * MILLISECOND;
   private static final long POLL_TIMEOUT = 1500 * MILLISECOND;
   private static final long REST_MAX = 10 * SECOND; // for which kept links replace dials that might reach other nodes
+  private static final long FOLLOW_AFTER = 60 * SECOND; // for which the endpoints must lead only to another cluster
   private static final int LEARNED_MAX = 16;
 
   /** Each open dial has one of two long slots, or the short one of its list of addresses. A kept link has none. */
@@ -73,6 +74,7 @@ final class LeaderFinder {
   private Address hint; // until it is dialed
   private long startedAt = NEVER;
   private long roundAt = NEVER;
+  private long followAt = NEVER; // Another cluster's reply sets it, and any reply of this one clears it.
   private long moveAt;
   private long movePause = MOVE_PAUSE_MIN;
   private long backoff = BACKOFF_MIN;
@@ -82,6 +84,7 @@ final class LeaderFinder {
   private boolean isDirect; // The last search ended at a leader's own address.
   private Address preferred; // the last leader that got a round before its relays
   private boolean awaitsPreferred;
+  private boolean hasWarned;
 
   /** {@code connect} starts a dial, which ends in {@link #onReply} or {@link #onFailure}. */
   LeaderFinder(List<Endpoint> configured, Consumer<Link> connect) {
@@ -92,6 +95,23 @@ final class LeaderFinder {
 
   boolean isSearching() {
     return startedAt != NEVER;
+  }
+
+  /** An older search must fail, because its requests may have begun in the old cluster. */
+  boolean mayFollow(LockdException error) {
+    return error.isOtherCluster && startedAt >= followAt;
+  }
+
+  void forgetCluster() {
+    Threads.warn("following a new cluster: the endpoints have not led to cluster " + Long.toUnsignedString(clusterId)
+        + " for a minute", null);
+    stop();
+    onProgress();
+    learned.clear();
+    members = List.of();
+    leader = null;
+    clusterId = 0;
+    hasWarned = false;
   }
 
   /** Returns the nanoseconds until the next round or the end of the probe. */
@@ -109,7 +129,7 @@ final class LeaderFinder {
   Link search(long now) {
     startedAt = Math.min(startedAt, now);
     endOverdueDials(now);
-    checkFailures();
+    checkFailures(now);
     Link found = clusterId == 0 ? probe(now) : choose(now);
     if (found == null && (roundAt == NEVER || now >= roundAt)) startRound(now);
     return found;
@@ -145,6 +165,7 @@ final class LeaderFinder {
 
   /** Records that a leader has served a request. */
   void onProgress() {
+    followAt = NEVER;
     if (backoff > BACKOFF_MIN) addresses().forEach(each -> each.error = null);
     backoff = BACKOFF_MIN;
   }
@@ -196,11 +217,14 @@ final class LeaderFinder {
       onFailure(dial, "the cluster has not formed yet", Failure.TRANSIENT, now);
     } else if (reply instanceof Reply.Hello hello && (clusterId == 0 || hello.clusterId() == clusterId)) {
       dial.hello = hello;
-      dial.endsAt = NEVER;
+      dial.endsAt = followAt = NEVER;
       if (dial.keptNode == 0) dial.roundTrip = Math.min((now - dial.dialedAt) / 2, ROUND_TRIP_MAX);
     } else if (reply instanceof Reply.Hello || reply instanceof Reply.Failure) {
       onFailure(dial, "the node is not in cluster " + Long.toUnsignedString(clusterId)
           + "; check the endpoints and --client-advertise", Failure.FOREIGN, now);
+      if (isSearching() && endpoints.contains(dial.address)) followAt = Math.min(followAt, now + FOLLOW_AFTER);
+      if (!hasWarned) Threads.warn("skipping " + dial.address.endpoint + ": " + dial.address.error, null);
+      hasWarned = true;
     } else {
       onFailure(dial, Frame.NOT_LOCKD, Failure.PERMANENT, now);
     }
@@ -326,15 +350,15 @@ final class LeaderFinder {
     }
   }
 
-  private void checkFailures() {
+  private void checkFailures(long now) {
     if (clusterId == 0 && endpoints.stream().allMatch(each -> each.failure == Failure.PERMANENT)) {
       throw new LockdException(LockdException.Reason.UNAVAILABLE,
           "cannot connect with these settings: " + describeErrors());
     }
-    if (endpoints.stream().allMatch(each -> each.failure == Failure.FOREIGN)
-        && learned.stream().allMatch(each -> each.failure != null)) {
+    long foreign = endpoints.stream().filter(each -> each.failure == Failure.FOREIGN).count();
+    if (foreign >= (now >= followAt ? 1 : endpoints.size()) && addresses().allMatch(each -> each.failure != null)) {
       throw new LockdException(LockdException.Reason.UNAVAILABLE, "all endpoints now belong to another cluster, as "
-          + "after a restore; create a new client to use it: " + describeErrors());
+          + "after a restore; the client follows it after a minute, once its locks have ended: " + describeErrors(), true);
     }
   }
 

@@ -21,8 +21,16 @@ public final class LockdException extends RuntimeException {
   /** The kind of failure. */
   private final Reason reason;
 
+  /** Whether the endpoints lead only to another cluster. */
+  final boolean isOtherCluster;
+
   LockdException(Reason reason, String message) {
+    this(reason, message, false);
+  }
+
+  LockdException(Reason reason, String message, boolean isOtherCluster) {
     super(message);
+    this.isOtherCluster = isOtherCluster;
     this.reason = reason;
   }
 

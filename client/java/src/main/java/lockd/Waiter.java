@@ -33,7 +33,11 @@ final class Waiter {
   }
 
   void fail(LockdException.Reason reason, String cause) {
-    result.completeExceptionally(new LockdException(reason, request + " was not granted: " + cause));
+    fail(reason, cause, false);
+  }
+
+  void fail(LockdException.Reason reason, String cause, boolean isOtherCluster) {
+    result.completeExceptionally(new LockdException(reason, request + " was not granted: " + cause, isOtherCluster));
   }
 
   void failAsBusy() {
