@@ -14,7 +14,7 @@ from .core.operations import Config, Release, Spec
 from .core.reads import Read, WatchCursor
 from .driver import Driver, Warn
 from .endpoints import parse_endpoints
-from .errors import LockLost, OtherCluster
+from .errors import LockLost
 from .holds import Block, Callback, Hold, Owner, nobody
 from .identity import find_identity
 from .stacks import Place
