@@ -192,6 +192,8 @@ func (c *Client) flush() {
 // silent link stays until the search succeeds, because its node may only be slow.
 func (c *Client) maintainLink() {
 	f, l, hasWork := &c.finder, c.link, c.session != nil || c.reads > 0 || len(c.lost.requests) > 0
+	// Even an idle client must notice if its own cluster returns before it would follow another.
+	hasWork = hasWork || (f.followAt != never && c.clock() < f.followAt)
 	switch {
 	case !hasWork && time.Since(c.usedAt) > dialTimeout:
 		// A search outlasts its callers. Otherwise calls with short deadlines might never get a link.

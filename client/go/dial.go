@@ -197,7 +197,7 @@ func (l *link) onHello(reply frame) error {
 	case hello.GetMagic() != magic || hello.GetVersion() != 1:
 		return permanentError{errors.New("this is not the client port of a lockd node")}
 	case hello.ClusterId == 0:
-		return errors.New("the cluster has not formed yet")
+		return errors.New("the cluster has not formed yet, or the node is not part of it")
 	}
 	if l.hello = hello; !l.isLeader() {
 		l.leader = addressOf(hello.Leader)

@@ -348,19 +348,21 @@ func (f *finder) tryLeaderFirst(relay *link, now time.Duration) bool {
 }
 
 func (f *finder) checkFailures(now time.Duration) error {
-	isMisconfigured, isReplaced, hasOther := f.clusterID == 0, true, false
+	isMisconfigured, isReplaced, others := f.clusterID == 0, true, 0
 	for _, address := range f.endpoints {
 		isMisconfigured = isMisconfigured && errors.As(f.failures[address], new(permanentError))
 		isOther := errors.Is(f.failures[address], errOtherCluster)
 		isReplaced = isReplaced && (isOther || (f.failures[address] != nil && now >= f.followAt))
-		hasOther = hasOther || isOther
+		if isOther {
+			others++
+		}
 	}
 	for _, address := range f.learned {
 		isReplaced = isReplaced && f.failures[address] != nil
 	}
 	if isMisconfigured {
 		return fail(ErrUnavailable, "cannot connect with these settings: %s", f.describeErrors())
-	} else if isReplaced && hasOther {
+	} else if isReplaced && 2*others >= len(f.endpoints) {
 		return fail(ErrUnavailable, "all endpoints now belong to another cluster, as after a restore; "+
 			"the client follows it after a minute, once its locks have ended: %s", f.describeErrors()).because(errOtherCluster)
 	}

@@ -131,7 +131,7 @@ function nameIn(url) {
   const hostname2 = URL.canParse(url) ? new URL(url).hostname : "";
   return /^[\d.]*$|^\[/.test(hostname2) ? void 0 : hostname2;
 }
-var toResponse = (status, content, headers) => new Response(content || null, { status, headers: ["lockd-time", "lockd-cluster"].map((name) => [name, headers?.[name] ?? ""]) });
+var toResponse = (status, content, { "lockd-time": time = "", "lockd-cluster": id = "" } = {}) => new Response(content || null, { status, headers: { "Lockd-Time": time, "Lockd-Cluster": id } });
 async function dispatch(url, init, address) {
   const { dispatcher, method, headers, body, signal } = (
     /** @type {any} */
@@ -195,7 +195,7 @@ function uncached(given, round) {
 }
 var sent = /* @__PURE__ */ new WeakSet();
 async function call(cluster, path, body, limit, stop) {
-  const elapsed = stopwatch(), done = new AbortController(), open = /* @__PURE__ */ new Set(), dialling = /* @__PURE__ */ new Set();
+  const elapsed = stopwatch(), done = new AbortController(), open = /* @__PURE__ */ new Set(), dialling = /* @__PURE__ */ new Set(), foreign = /* @__PURE__ */ new Set();
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
   (0, import_node_events.setMaxListeners)(1e3, signal);
   const init = { ...cluster.init, method: body ? "POST" : "GET" };
@@ -238,6 +238,9 @@ async function call(cluster, path, body, limit, stop) {
         unsent++;
         await follow(cluster, id, isPending());
       }
+      if (body?.lease && id && cluster.id && id !== cluster.id && 2 * foreign.add(endpoint).size <= new Set(cluster.endpoints).size) {
+        throw new Error("the node belongs to another cluster");
+      }
       if (time) cluster.skew_ms = time - Date.now();
       if (status === 408) slowness = time ? 2 * Math.max(margin, age()) : Infinity;
       const isTemporary = status >= 500 || status === 408 || body?.lease && [404, 421, 429].includes(status);
@@ -278,8 +281,10 @@ async function findNode(cluster, limit, stop) {
 }
 function probe(cluster) {
   const done = new AbortController(), elapsed = stopwatch(), limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
-  return cluster.probe ??= Promise.all(cluster.endpoints.map(async (endpoint) => {
-    const reply = await call({ ...cluster, endpoints: [endpoint] }, "openapi.json", void 0, limit, done.signal).catch((error) => error?.attempts ? {} : void 0);
+  const nodes = cluster.endpoints.map((endpoint) => ({ ...cluster, endpoints: [endpoint], problem: void 0, heard: void 0 }));
+  return cluster.probe ??= Promise.all(nodes.map(async (node) => {
+    const reply = await call(node, "openapi.json", void 0, limit, done.signal).catch((error) => error?.attempts ? {} : void 0);
+    if (nodes.every(({ heard, problem }) => heard || problem)) done.abort();
     (0, import_promises.setTimeout)(Math.max(PROBE_MS, elapsed()), null, { ref: false }).then(() => done.abort());
     return reply;
   })).finally(() => cluster.probe = void 0);

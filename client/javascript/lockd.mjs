@@ -116,8 +116,8 @@ function nameIn(url) {
 }
 
 /** @type {(status: number, content: string, headers?: Record<string, string>) => Response} */
-const toResponse = (status, content, headers) =>
-  new Response(content || null, {status, headers: ["lockd-time", "lockd-cluster"].map((name) => [name, headers?.[name] ?? ""])});
+const toResponse = (status, content, {"lockd-time": time = "", "lockd-cluster": id = ""} = {}) =>
+  new Response(content || null, {status, headers: {"Lockd-Time": time, "Lockd-Cluster": id}});
 
 /**
  * Like `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
@@ -208,7 +208,7 @@ const sent = new WeakSet();
  * @type {(cluster: Cluster, path: string, body: any, limit: number, stop?: AbortSignal) => Promise<any>}
  */
 export async function call(cluster, path, body, limit, stop) {
-  const elapsed = stopwatch(), done = new AbortController(), open = new Set(), dialling = new Set();
+  const elapsed = stopwatch(), done = new AbortController(), open = new Set(), dialling = new Set(), foreign = new Set();
   const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
   setMaxListeners(1000, signal); // Each recent attempt has a timer.
   const init = {...cluster.init, method: body ? "POST" : "GET"};
@@ -255,6 +255,10 @@ export async function call(cluster, path, body, limit, stop) {
       if (id && expected && id !== expected) {
         unsent++;
         await follow(cluster, id, isPending());
+      }
+      // Another cluster knows nothing of the lease, so its reply counts only if it has replaced this one.
+      if (body?.lease && id && cluster.id && id !== cluster.id && 2 * foreign.add(endpoint).size <= new Set(cluster.endpoints).size) {
+        throw new Error("the node belongs to another cluster");
       }
       if (time) cluster.skew_ms = time - Date.now();
       if (status === 408) slowness = time ? 2 * Math.max(margin, age()) : Infinity;
@@ -312,9 +316,10 @@ async function findNode(cluster, limit, stop) {
  */
 function probe(cluster) {
   const done = new AbortController(), elapsed = stopwatch(), limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
-  return cluster.probe ??= Promise.all(cluster.endpoints.map(async (endpoint) => {
-    const reply = await call({...cluster, endpoints: [endpoint]}, "openapi.json", undefined, limit, done.signal)
-      .catch((error) => (error?.attempts ? {} : undefined));
+  const nodes = cluster.endpoints.map((endpoint) => ({...cluster, endpoints: [endpoint], problem: undefined, heard: undefined}));
+  return cluster.probe ??= Promise.all(nodes.map(async (node) => {
+    const reply = await call(node, "openapi.json", undefined, limit, done.signal).catch((error) => (error?.attempts ? {} : undefined));
+    if (nodes.every(({heard, problem}) => heard || problem)) done.abort();
     sleep(Math.max(PROBE_MS, elapsed()), null, {ref: false}).then(() => done.abort());
     return reply;
   })).finally(() => (cluster.probe = undefined));

@@ -1,12 +1,12 @@
 #include "protocol/base/text_file.h"
 
-#include <sys/stat.h>
-
 #include <array>
 #include <cerrno>
 #include <cstdint>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
+#include <system_error>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -107,9 +107,10 @@ absl::StatusOr<std::string> ReadSmallFile(absl::string_view kind, const std::str
 }
 
 absl::Status CheckSecretPath(absl::string_view option, const std::string& path) {
-  if (struct stat status{}; stat(path.c_str(), &status) == 0) return absl::OkStatus();
+  std::error_code error;
+  if (std::filesystem::exists(std::filesystem::status(path, error))) return absl::OkStatus();
   return absl::InvalidArgumentError(
-      absl::StrCat("cannot load ", option, ", which must be a path: ", std::strerror(errno)));
+      absl::StrCat("cannot load ", option, ", which must be a path: ", error.message()));
 }
 
 }  // namespace lockd

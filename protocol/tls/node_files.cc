@@ -149,7 +149,9 @@ class NodeFilesLoader {
 }  // namespace
 
 NodeTexts ReadNodeFiles(const TlsFiles& files) {
-  return {.certificate = ReadTlsFile("certificate", files.certificate),
+  return {.certificate = files.certificate == files.key
+                             ? ReadKeyFile(files.key)
+                             : ReadTlsFile("certificate", files.certificate),
           .key = ReadKeyFile(files.key),
           .authority = ReadTlsFile("authority", files.authority),
           .crl = ReadTlsFile("crl", files.crl, kCrlBytesMax)};

@@ -26,6 +26,8 @@ constexpr const char* kReadByClients[] = {
 // As in lockd.conf, `key` means LOCKD_KEY. But KEY is a variable of the job.
 absl::StatusOr<std::string> VariableOf(const FileSetting& setting) {
   if (setting.name.empty()) return absl::InvalidArgumentError("give each variable its own line");
+  if (setting.value.ends_with('\\') && !setting.is_quoted)
+    return absl::InvalidArgumentError("a value cannot continue on the next line");
   const std::string written = absl::AsciiStrToUpper(setting.written);
   const bool has_prefix =
       absl::StartsWith(written, "LOCKD_") || absl::StartsWith(written, "LOCKD-");
@@ -43,8 +45,12 @@ absl::Status CheckEndpointList(const std::string& list) {
   std::vector<std::string> endpoints = absl::StrSplit(list, ',', absl::SkipWhitespace());
   if (endpoints.empty()) return absl::InvalidArgumentError("LOCKD_ENDPOINTS names no endpoints");
   absl::Status status = SkipPasswords(&endpoints);
-  for (const std::string& endpoint : endpoints)
-    status.Update(ParseEndpoint(absl::StripAsciiWhitespace(endpoint)).status());
+  for (std::string& endpoint : endpoints) {
+    absl::StripAsciiWhitespace(&endpoint);
+    if (endpoint.find_first_of(" \t") != std::string::npos)  // The rest may be another variable.
+      return absl::InvalidArgumentError("separate endpoints with commas, and variables with lines");
+    status.Update(ParseEndpoint(endpoint).status());
+  }
   return status;
 }
 

@@ -83,7 +83,11 @@ class Package(SharedClusterTest):
             await late.withLock(name, () => {{}});
             let failures = 2; // The other cluster appears while this one is briefly down.
             globalThis.fetch = (url, init) => (url.startsWith(own) && failures-- > 0 ? Promise.reject(new Error("down")) : send(url, init));
-            await late.withLock(name, async (lock) => assert.equal((await client.leader(name)).token, lock.token));
+            await late.withLock(name, async (lock) => {{
+              assert.equal((await client.leader(name)).token, lock.token);
+              failures = 1;
+            }});
+            assert.equal(await client.leader(name), null);
             globalThis.fetch = (...words) => send(...words).then(({{body, status}}) => new Response(body, {{status}}));
             await create(own, other).withLock(name, () => {{}});""")
 

@@ -469,7 +469,7 @@ class OpenClient {
   // These holds belong to no thread, and an asynchronous release may not be sent before an exit.
   // An idle Client does nothing in the background, so that io_context::run can return.
   // These mutexes have sessions of their own, and each new session chooses its cluster.
-  Emit(absl::StrCat("ready early-close future term-options ",
+  Emit(absl::StrCat("ready early-close future patience term-options ",
                     way == Way::kMutex     ? "once one-cluster term"
                     : way == Way::kAcquire ? "election mutex ownership"
                                            : "background election exit mutex once ownership"));

@@ -91,7 +91,7 @@ async function acquire([id, owner, names, kind, wait, , ...rest]) {
 }
 
 // An HTTP request names no cluster, and a lease has no connection for a grace period.
-emit("ready-http", "early-close", "grace", "mutex");
+emit("ready-http", "early-close", "grace", "mutex", "patience");
 for await (const line of createInterface({input: process.stdin})) {
   const [verb, ...fields] = line.split(" ");
   if (verb === "exit") break;

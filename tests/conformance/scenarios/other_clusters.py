@@ -2,6 +2,7 @@
 import time
 import unittest
 
+import nodes
 from runner.clients import Request
 from runner.clusters import Cluster, TunnelledNode
 from runner.scenario import SHORT_CALL_TIMEOUT, SHORT_TTL, Run, scenario
@@ -62,6 +63,24 @@ def holder_stays_in_its_cluster(run: Run) -> None:
     proxy.reconnect(run.cluster.endpoints[0])
     hold.expect_held()
     hold.release()
+
+
+@scenario(cluster=TunnelledNode, needs=["patience"])
+def brief_or_partial_move_to_other_cluster(run: Run) -> None:
+    """Neither two brief misdirections nor one address of three during an outage count as a restore."""
+    other, own = start_other_cluster(run), run.cluster.endpoints[0]
+    brief, partial = run.proxy(), run.proxy()
+    dead = [nodes.free_address(run.scope) for _ in range(2)]
+    clients = [run.client(endpoints, SHORT_TTL, SHORT_CALL_TIMEOUT) for endpoints in ([brief.address], [partial.address, *dead])]
+    for client in clients:
+        client.acquire(run.new_lock()).release()
+    partial.reconnect(other.endpoints[0])
+    for pause in 0, FOLLOW_AFTER + 1:
+        time.sleep(pause)
+        brief.reconnect(other.endpoints[0])
+        for client in 2 * clients:
+            client.request(run.new_lock(), wait=0).expect_failed("unavailable")
+        brief.reconnect(own)
 
 
 @scenario(needs=["election"], own_cluster=True)

@@ -56,12 +56,22 @@ class AuditTest(unittest.TestCase):
             self.assertRaises(lockd.Denied, client.get, "biling/a")
         cluster.lockctl("get", "secret", who="billing-2")
         self.audited(cluster, "denied", principal="billing-2")
+        cluster.lockctl("member", "remove", "1", who="billing-1")
+        self.audited(cluster, "denied", request="change-members")
         time.sleep(10)
         cluster.lockctl("get", "last", who="billing-1")
         self.audited(cluster, "denied", name="last")
         lines = [line for line in cluster.audit("denied") if line["principal"] == "billing-1"]
-        self.assertLessEqual(len(lines), 20 + (time.monotonic() - started) / 10)
-        self.assertEqual(sum(1 + int(line.get("omitted", 0)) for line in lines), 501)
+        self.assertLessEqual(len(lines), 21 + (time.monotonic() - started) / 10)
+        self.assertEqual(sum(1 + int(line.get("omitted", 0)) for line in lines), 502)
+
+    def test_a_loop_of_failing_requests_hides_no_change(self) -> None:
+        cluster = SecureCluster(self, 1)
+        for _ in range(130):
+            cluster.lockctl("session", "end", "55")
+        cluster.ask("settings", "set", "locks_max=99")
+        self.audited(cluster, "change-settings")
+        self.assertIn(len(cluster.audit("end-session")), range(100, 130))
 
     def test_the_lines_of_lost_holds_are_limited_too(self) -> None:
         cluster = SecureCluster(self, 1)

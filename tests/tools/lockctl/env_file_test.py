@@ -28,7 +28,8 @@ class EnvFileTest(LockctlTest):
                               ("\nLOCKD_ENDPOINT=NODE", "jobs.env:2: no client reads LOCKD_ENDPOINT;"),
                               ("LOCKD_ENDPOINTS=\nLOCKD_KEY=", "jobs.env:1: "), ("LOCKD_ENDPOINTS=' , '", "jobs.env:1: "),
                               ("LOCKD_ENDPOINTS: NODE", "jobs.env:1: "), ("LOCKD_ENDPOINTS='NODE", "jobs.env:1: "),
-                              ("LOCKD_ENDPOINTS=NODE NODE", "jobs.env:1: "), ("LOCKD_ENDPOINTS=me:secret@NODE", "jobs.env:1: "),
+                              ("LOCKD_ENDPOINTS=NODE A=secret", "jobs.env:1: "), ("A=a \\\n -Db=2", "jobs.env:1: "),
+                              ("LOCKD_ENDPOINTS=me:secret@NODE", "jobs.env:1: "),
                               ("LOCKD_ENDPOINTS=NODE\nsecret", "jobs.env:2: "), ("LOCKD_ENDPOINTS=NODE\nLOCKD_TOKEN=secret", "jobs.env:2: ")):
             with self.subTest(text):
                 self.save(text)

@@ -42,9 +42,11 @@ CLI::App& TransferCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 }
 
 int TransferCommand::Run(const Arguments& arguments) const {
+  ReadOptions options = arguments.read;
+  options.timeout += std::chrono::seconds(2);  // The leader waits this long for a late winner.
   const auto record =
       Await<absl::StatusOr<TransferRecord>>(arguments, [&](Client& client, auto done) {
-        client.TransferLeadership(NodeId(to_node_id), arguments.read, std::move(done));
+        client.TransferLeadership(NodeId(to_node_id), options, std::move(done));
       });
   const int exit_status = Report(arguments, record);
   if (!record.ok()) return exit_status;

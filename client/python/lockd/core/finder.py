@@ -66,6 +66,10 @@ class LeaderFinder:
         """Call it after OtherCluster. An older search must fail, because its requests may have begun in the old cluster."""
         return self._started_at >= self._follow_at
 
+    def is_astray(self, now: float) -> bool:
+        """Returns whether even an idle client must search, so that it notices if its own cluster returns in time."""
+        return now < self._follow_at < NEVER
+
     def forget_cluster(self) -> None:
         self._outputs.warnings.append(f"following a new cluster: the endpoints have not led to cluster {self.cluster_id} for a minute")
         self.stop()
@@ -164,7 +168,7 @@ class LeaderFinder:
         elif not isinstance(message, pb.ServerHello) or message.magic != wire.MAGIC or dial.hello:
             raise wire.ProtocolError("this is not the client port of a lockd node")
         elif not message.cluster_id:
-            self.on_failure(dial, "the cluster has not formed yet", now)
+            self.on_failure(dial, "the cluster has not formed yet, or the node is not part of it", now)
         elif self.cluster_id not in (0, message.cluster_id):  # The dial began before the cluster id was known.
             self._reject_foreign(dial, f"its cluster id is {message.cluster_id}", now)
         else:
@@ -276,8 +280,9 @@ class LeaderFinder:
         kinds = {self._failures.get(endpoint) for endpoint in self._endpoints}
         if kinds == {"permanent"} and not self.cluster_id:
             raise Unavailable(f"cannot connect with these settings: {self.describe_errors()}")
-        is_replaced = kinds == {"foreign"} or ("foreign" in kinds and None not in kinds and now >= self._follow_at)
-        if is_replaced and all(address in self._failures for address in self._learned):
+        foreign = sum(self._failures.get(endpoint) == "foreign" for endpoint in self._endpoints)
+        is_replaced = (2 if now >= self._follow_at else 1) * foreign >= len(self._endpoints)
+        if is_replaced and all(address in self._failures for address in (*self._endpoints, *self._learned)):
             raise OtherCluster("all endpoints now belong to another cluster, as after a restore; the client follows it "
                                f"after a minute, once its locks have ended ({self.describe_errors()})")
 

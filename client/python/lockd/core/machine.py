@@ -316,7 +316,7 @@ class Machine:
             suspect_at = link.check_liveness(2 * timeout if link.is_relay else timeout, now)  # A relay has two hops.
             if now < suspect_at and not (finder.is_searching or link.is_relay):
                 return suspect_at
-        has_work = bool(self._calls or self._sessions)
+        has_work = bool(self._calls or self._sessions) or finder.is_astray(now)
         must_search = has_work and now >= suspect_at
         wake_at = suspect_at if now < suspect_at else NEVER
         if link and must_search and not finder.is_searching:

@@ -172,7 +172,13 @@ void Journal::Finish(const RequestRef& request, const Fields& result) {
     }
     context_.outbox.Note(std::move(text), line.fields);
   }
-  if (line.is_audited) Audit(kind, std::move(line.fields));
+  if (!line.is_audited) return;
+  const std::string& outcome = result.front().second;
+  const bool has_failed =
+      outcome == "refused" || outcome.starts_with("no_such_") || outcome.starts_with("not_");
+  const std::string principal = line.fields.front().second;
+  if (!has_failed || failures_.Admits(context_.now, principal, &line.fields))
+    Audit(kind, std::move(line.fields));
 }
 
 void Journal::OnApplied(raft::Index index, absl::string_view changes) {

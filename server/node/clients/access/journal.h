@@ -61,8 +61,9 @@ class Journal {
   void OnApplied(raft::Index index, absl::string_view changes);
 
   void Audit(absl::string_view event, Fields fields);
-  void AuditDenial(absl::string_view principal, Fields fields) {
-    if (denials_.Admits(context_.now, principal, &fields)) Audit("denied", std::move(fields));
+  void AuditDenial(absl::string_view principal, Opcode opcode, Fields fields) {
+    LineLimit& limit = IsAudited(opcode) ? failures_ : denials_;
+    if (limit.Admits(context_.now, principal, &fields)) Audit("denied", std::move(fields));
   }
 
  private:
@@ -81,7 +82,8 @@ class Journal {
   LocalTime traces_until_;  // the end of the second in which `traces_` were counted
   int traces_ = 0;
   LineLimit denials_{/*burst=*/20, /*interval_ms=*/10'000};
-  LineLimit ends_{/*burst=*/100'000, /*interval_ms=*/1'000};  // One crash can end many holds.
+  LineLimit failures_{/*burst=*/100, /*interval_ms=*/10'000};  // of operators' requests
+  LineLimit ends_{/*burst=*/100'000, /*interval_ms=*/1'000};   // One crash can end many holds.
 };
 
 }  // namespace lockd::node

@@ -317,7 +317,12 @@ TEST(SessionConvert, AHoldThatIsRevokedMeanwhileIsConfirmedAsItWasNamed) {
     EXPECT_TRUE(harness.HoldIsRevoked(hold));
     harness.Release(hold);
     EXPECT_EQ(harness.Converted(conversion), ConvertStatus::kNoHold);
-    EXPECT_EQ(harness.TakeNext<pb::ReleaseRequest>().message.acquire_id(), named);
+    auto release = harness.TakeNext<pb::ReleaseRequest>();
+    if (named == 2) {  // The conversion has given the hold its own id.
+      harness.ReleaseReply(release, pb::RELEASE_RESULT_STALE);
+      release = harness.TakeNext<pb::ReleaseRequest>();
+    }
+    EXPECT_EQ(release.message.acquire_id(), named);
   }
 }
 

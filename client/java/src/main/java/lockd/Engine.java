@@ -439,7 +439,7 @@ final class Engine {
   /** A closed client does not connect to clean up after an expired session. */
   private boolean hasWork() {
     if (isClosed) return sessions.stream().anyMatch(Session::isLive);
-    return !reads.isEmpty() || !sessions.isEmpty() || !lostSessions.isEmpty();
+    return !reads.isEmpty() || !sessions.isEmpty() || !lostSessions.isEmpty() || finder.isAstray(now);
   }
 
   private void setLink(Link next) {

@@ -102,6 +102,11 @@ final class LeaderFinder {
     return error.isOtherCluster && startedAt >= followAt;
   }
 
+  /** Returns whether even an idle client must search, so that it notices if its own cluster returns in time. */
+  boolean isAstray(long now) {
+    return followAt != NEVER && now < followAt;
+  }
+
   void forgetCluster() {
     Threads.warn("following a new cluster: the endpoints have not led to cluster " + Long.toUnsignedString(clusterId)
         + " for a minute", null);
@@ -214,7 +219,7 @@ final class LeaderFinder {
       boolean isPermanent = failure.code() == Reply.Failure.PROTOCOL;
       onFailure(dial, failure.message(), isPermanent ? Failure.PERMANENT : Failure.TRANSIENT, now);
     } else if (reply instanceof Reply.Hello hello && hello.clusterId() == 0) {
-      onFailure(dial, "the cluster has not formed yet", Failure.TRANSIENT, now);
+      onFailure(dial, "the cluster has not formed yet, or the node is not part of it", Failure.TRANSIENT, now);
     } else if (reply instanceof Reply.Hello hello && (clusterId == 0 || hello.clusterId() == clusterId)) {
       dial.hello = hello;
       dial.endsAt = followAt = NEVER;
@@ -356,7 +361,8 @@ final class LeaderFinder {
           "cannot connect with these settings: " + describeErrors());
     }
     long foreign = endpoints.stream().filter(each -> each.failure == Failure.FOREIGN).count();
-    if (foreign >= (now >= followAt ? 1 : endpoints.size()) && addresses().allMatch(each -> each.failure != null)) {
+    if ((now >= followAt ? 2 : 1) * foreign >= endpoints.size()
+        && addresses().allMatch(each -> each.failure != null)) {
       throw new LockdException(LockdException.Reason.UNAVAILABLE, "all endpoints now belong to another cluster, as "
           + "after a restore; the client follows it after a minute, once its locks have ended: " + describeErrors(), true);
     }
