@@ -259,12 +259,12 @@ async function call(cluster, path, body, limit, stop) {
       lastError = error;
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
       if (!signal.aborted) cluster.problem = problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
-      return (0, import_promises.setTimeout)(100, void 0, { ref });
+      return cluster.triesOnce ? done.abort() : (0, import_promises.setTimeout)(100, void 0, { ref });
     }).finally(() => open.delete(own) && own.abort());
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
     const usual = number === 1 ? 2 * Math.min(cluster.renewal_ms ?? 0, RETRY_MS) : elapsed() / 4;
     const overlap = mayOverlap ? Math.max(RETRY_MS, usual, Number(cluster.unanswered) * CONNECT_MS) : Infinity;
-    await wait(attempt, Math.min(patience, overlap));
+    await wait(attempt, cluster.triesOnce ? limit : Math.min(patience, overlap));
     if (reached) await wait(reached.attempt, REACHED * patience - reached.age());
   }
   done.abort();
@@ -281,16 +281,19 @@ async function findNode(cluster, limit, stop) {
 }
 function probe(cluster) {
   const done = new AbortController(), elapsed = stopwatch(), limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
-  const nodes = cluster.endpoints.map((endpoint) => ({ ...cluster, endpoints: [endpoint], problem: void 0, heard: void 0 }));
-  return cluster.probe ??= Promise.all(nodes.map(async (node) => {
-    const reply = await call(node, "openapi.json", void 0, limit, done.signal).catch((error) => error?.attempts ? {} : void 0);
-    if (nodes.every(({ heard, problem }) => heard || problem)) done.abort();
-    (0, import_promises.setTimeout)(Math.max(PROBE_MS, elapsed()), null, { ref: false }).then(() => done.abort());
+  let timer;
+  return cluster.probe ??= Promise.all(cluster.endpoints.map(async (endpoint) => {
+    const reply = await call({ ...cluster, endpoints: [endpoint], triesOnce: true }, "openapi.json", void 0, limit, done.signal).catch((error) => error?.attempts ? {} : void 0);
+    if (reply) timer ??= setTimeout(() => done.abort(), Math.max(PROBE_MS, elapsed()));
     return reply;
-  })).finally(() => cluster.probe = void 0);
+  })).finally(() => {
+    clearTimeout(timer);
+    cluster.probe = void 0;
+  });
 }
 async function identify(cluster, cancel, seen) {
   if (cluster.endpoints.length === 1 || cluster.id || cluster.last !== void 0 && !seen) return;
+  cancel?.throwIfAborted();
   const asked = probe(cluster);
   if (cancel) await Promise.race([asked, (0, import_promises.setTimeout)(CONFIRM_MS, null, { signal: AbortSignal.any([cancel]), ref: false }).catch(() => {
   })]);

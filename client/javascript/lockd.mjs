@@ -18,7 +18,7 @@ import {types} from "node:util";
 /** @typedef {(url: string, init: Attempt, round: number, agent?: https.Agent) => Promise<Response>} Send */
 /** @typedef {{last?: number, problem?: string, unanswered?: number, renewal_ms?: number, queues?: Map<string, Set<AbortController>>}} State */
 /** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit, send?: Send, skew_ms?: number} & State & Identity} Cluster */
-/** @typedef {{id?: string, probe?: Promise<any[]>, holds?: number, onFollow?: (id: string) => unknown} & Contact} Identity */
+/** @typedef {{id?: string, probe?: Promise<any[]>, triesOnce?: boolean, holds?: number, onFollow?: (id: string) => unknown} & Contact} Identity */
 /** @typedef {{heard?: () => number, astray?: () => number}} Contact the time since the last reply, and since only other clusters reply */
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
 /** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
@@ -279,12 +279,12 @@ export async function call(cluster, path, body, limit, stop) {
       lastError = error;
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
       if (!signal.aborted) cluster.problem = problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
-      return sleep(100, undefined, {ref});
+      return cluster.triesOnce ? done.abort() : sleep(100, undefined, {ref});
     }).finally(() => open.delete(own) && own.abort());
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
     const usual = number === 1 ? 2 * Math.min(cluster.renewal_ms ?? 0, RETRY_MS) : elapsed() / 4;
     const overlap = mayOverlap ? Math.max(RETRY_MS, usual, Number(cluster.unanswered) * CONNECT_MS) : Infinity;
-    await wait(attempt, Math.min(patience, overlap));
+    await wait(attempt, cluster.triesOnce ? limit : Math.min(patience, overlap));
     // A node that has just completed a handshake is alive, and replies as soon as it has a leader.
     if (reached) await wait(reached.attempt, REACHED * patience - reached.age());
   }
@@ -316,13 +316,16 @@ async function findNode(cluster, limit, stop) {
  */
 function probe(cluster) {
   const done = new AbortController(), elapsed = stopwatch(), limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
-  const nodes = cluster.endpoints.map((endpoint) => ({...cluster, endpoints: [endpoint], problem: undefined, heard: undefined}));
-  return cluster.probe ??= Promise.all(nodes.map(async (node) => {
-    const reply = await call(node, "openapi.json", undefined, limit, done.signal).catch((error) => (error?.attempts ? {} : undefined));
-    if (nodes.every(({heard, problem}) => heard || problem)) done.abort();
-    sleep(Math.max(PROBE_MS, elapsed()), null, {ref: false}).then(() => done.abort());
+  let /** @type {NodeJS.Timeout | undefined} */ timer;
+  return cluster.probe ??= Promise.all(cluster.endpoints.map(async (endpoint) => {
+    const reply = await call({...cluster, endpoints: [endpoint], triesOnce: true}, "openapi.json", undefined, limit, done.signal)
+      .catch((error) => (error?.attempts ? {} : undefined));
+    if (reply) timer ??= setTimeout(() => done.abort(), Math.max(PROBE_MS, elapsed()));
     return reply;
-  })).finally(() => (cluster.probe = undefined));
+  })).finally(() => {
+    clearTimeout(timer);
+    cluster.probe = undefined;
+  });
 }
 
 /**
@@ -331,6 +334,7 @@ function probe(cluster) {
  */
 export async function identify(cluster, cancel, seen) {
   if (cluster.endpoints.length === 1 || cluster.id || (cluster.last !== undefined && !seen)) return;
+  cancel?.throwIfAborted();
   const asked = probe(cluster);
   if (cancel) await Promise.race([asked, sleep(CONFIRM_MS, null, {signal: AbortSignal.any([cancel]), ref: false}).catch(() => {})]);
   cancel?.throwIfAborted();

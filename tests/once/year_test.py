@@ -207,7 +207,7 @@ class YearTest(unittest.TestCase):
 
     def test_cron(self):
         """Some crons fire twice in a repeated hour. Debian's makes up for a removed hour at its end."""
-        [line] = re.findall(r"(?m)^0 5 \* \* \* .*; (lockctl .*)", MANUAL)
+        [line] = re.findall(r"(?m)^0 5 \* \* \* (lockctl .*)", MANUAL)
         flags = dict(zip(("day", "hour", "month"), re.findall(r"`(--period .*?)` \|", MANUAL), strict=True))
         calls = []
         for index, variant in enumerate(VARIANTS):

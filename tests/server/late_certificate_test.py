@@ -52,7 +52,7 @@ class LateCertificateTest(unittest.TestCase):
     def faults(self) -> list[tuple[str, bytes | None, str]]:
         """Returns a file, its content (None if it is missing), and the cause that the log must name."""
         return [("node.crt", None, "node.crt: No such file"),
-                ("node.key", None, "node.key: No such file"),
+                ("node.key", None, "LOCKD_KEY), which must be a path: No such file"),
                 ("authority.crt", None, "authority.crt: No such file"),
                 ("node.crt", b"", "node.crt: contains no certificate"),
                 ("node.key", (self.folder / "authority.key").read_bytes(), "does not belong to"),

@@ -88,14 +88,14 @@ class Connection(unittest.TestCase):
 
     def test_an_address_with_the_default_port_stands_for_the_usual_api_port(self) -> None:
         self.run_program("""
-            const urls = [];
+            const urls = new Set();
             (await import("node:dns")).default.lookup = () => {};
-            globalThis.fetch = async (url) => new Response("{}", {status: urls.push(new URL(url).origin) < 4 ? 503 : 400});
+            globalThis.fetch = async (url) => urls.add(new URL(url).origin) && new Response("{}", {status: 400});
             process.env.LOCKD_ENDPOINTS = "a.test, b.test:7420,, [::1], http://c.test:7420/";
             await assert.rejects(create({accessToken: "x"}).leader("a"));
             await assert.rejects(create({}).leader("a"));
-            assert.deepEqual(urls, ["https://a.test:7423", "https://b.test:7423", "https://[::1]:7423", "http://c.test:7420",
-                                    "http://a.test:7423"]);
+            assert.deepEqual([...urls], ["https://a.test:7423", "https://b.test:7423", "https://[::1]:7423", "http://c.test:7420",
+                                         "http://a.test:7423", "http://b.test:7423", "http://[::1]:7423"]);
             for (const text of ["", " , ", "a.test:7430"]) {
               process.env.LOCKD_ENDPOINTS = text;
               assert.throws(() => new Client(), {code: "invalid", message: /LOCKD_ENDPOINTS must be URLs/});

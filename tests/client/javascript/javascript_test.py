@@ -423,7 +423,7 @@ class Example(SharedClusterTest):
             const {fetch} = globalThis, {uptime} = os;
             let skipped = 0;
             os.uptime = () => uptime() + skipped / 1000;
-            globalThis.fetch = (...words) => fetch(...words).finally(() => skipped += 20_000);
+            globalThis.fetch = (url, init) => fetch(url, init).finally(() => init.body && (skipped += 20_000));
             await assert.rejects(withLock(cluster, {name}, (lock) => {
               assert(lock.held());
               skipped += 40_000;

@@ -14,6 +14,7 @@ HEAD = """
     import {setTimeout as sleep} from "node:timers/promises"; import {Client} from "lockd-client"; import {Agent} from "undici";
     const {LOCKD_AUTHORITY: caFile, LOCKD_CERTIFICATE: certFile, LOCKD_KEY: keyFile} = process.env, {lookup} = dns;
     const [ca, cert, key] = [caFile, certFile, keyFile].map((file) => fs.readFileSync(file));
+    const log = (line) => assert.match(line, /still waiting/); // A busy machine can delay the first reply.
     const awaitTest = () => (console.log("held"), once(process.stdin.resume(), "end"));
     dns.lookup = (name, ...words) => lookup("localhost", {...words.at(-2), family: 4}, words.at(-1));"""
 
@@ -45,7 +46,7 @@ class Renewals(unittest.TestCase):
                 const kinds = {{http: {{endpoints: {http}}}, https: {{}}, files: {{caFile, certFile, keyFile}},
                                dispatcher: {{dispatcher: new Agent({{connect: {{ca, cert, key}}}})}}}};
                 const locks = await Promise.all(Object.entries(kinds).map(([name, options]) =>
-                  new Client({{endpoints: {https}, log: assert.fail, ...options}}).lock(name)));
+                  new Client({{endpoints: {https}, log, ...options}}).lock(name)));
                 const pipe = "{secure.folder}/pipe";
                 process.on("exit", () => fs.openSync(pipe, "r+"));
                 {fault}
@@ -68,7 +69,7 @@ class Renewals(unittest.TestCase):
         process = self.start(cluster, f"""
             const all = ["127.0.0.1", "127.0.0.2"].map((address) => ({{address, family: 4}}));
             dns.lookup = (name, options, done) => setImmediate(done, null, options.all ? all : all[0].address, 4);
-            await new Client({{endpoints: "https://{frozen.address.replace('127.0.0.1', 'localhost')}", log: assert.fail}})
+            await new Client({{endpoints: "https://{frozen.address.replace('127.0.0.1', 'localhost')}", log}})
               .withLock("a", () => awaitTest().then(() => sleep(11_000)));
             process.exit();""")
         frozen.cut()
@@ -82,7 +83,7 @@ class Renewals(unittest.TestCase):
             await once(wrong.listen(0, "127.0.0.1").unref(), "listening");
             const {{fetch}} = globalThis, endpoints = `http://lockd.test:${{wrong.address().port}}`;
             globalThis.fetch = (url, init) => sleep(300).then(() => fetch(url.replace(endpoints, "https://{cluster.apis[0]}"), init));
-            await new Client({{endpoints, log: assert.fail}}).withLock("a", () => {{
+            await new Client({{endpoints, log}}).withLock("a", () => {{
               dns.lookup = (name, options, done) => setImmediate(done, new Error());
               return Promise.all([awaitTest(), sleep(10_000)]);
             }});"""))
@@ -93,7 +94,7 @@ class Renewals(unittest.TestCase):
         self.finish(self.start(SecureCluster(self, 1), f"""
             const endpoints = Array(3).fill("http://{plain.apis[0].replace('127.0.0.1', 'localhost')}"), {{fetch}} = globalThis;
             const isHeld = async () => (await (await fetch("http://{plain.apis[0]}/v1/locks/a")).json()).holders.length > 0;
-            await new Client({{endpoints, ttlMs: 60_000, log: assert.fail}}).withLock("a", async () => {{
+            await new Client({{endpoints, ttlMs: 60_000, log}}).withLock("a", async () => {{
               await awaitTest();
               dns.lookup = () => {{}};
               globalThis.fetch = {fetch};

@@ -168,7 +168,7 @@ TEST(SecureCluster, ChangedCertificatesAreTakenOverAndWrongOnesAreNot) {
 
   fs::rename(files.Path("node.key"), files.Path("old.key"));
   cluster.process(0).Signal(SIGHUP);
-  EXPECT_TRUE(log_says("the previous ones stay in use: key"));
+  EXPECT_TRUE(log_says("the previous ones stay in use: cannot load the key"));
   EXPECT_EQ(FailureOf(cluster.client_options()), "no failure");
 
   fs::remove(files.Path("node.crt"));

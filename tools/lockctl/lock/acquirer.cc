@@ -51,7 +51,6 @@ Acquirer::Acquirer(boost::asio::io_context& context, Client& client, const Argum
       wait_report_(context, client, lock.claims, ReportsProgress(arguments, lock)),
       pause_(context) {
   if (lock.command.empty() && lock.session.ttl > kConfirmWithin) confirm_within_ = kConfirmWithin;
-  if (!lock.quiet) internal::Internals::SharedOf(client)->waits->set_on_outage(PrintMessage);
 }
 
 void Acquirer::Start() {
@@ -94,6 +93,7 @@ milliseconds Acquirer::TimeLeft() const {
 }
 
 void Acquirer::Wait() {
+  if (!lock_.quiet) internal::Internals::SharedOf(client_)->waits->set_on_outage(PrintMessage);
   LockRequest request{.claims = lock_.claims,
                       .options = lock_.acquire,
                       .value = lock_.value,
@@ -292,6 +292,7 @@ void Acquirer::Fail(const absl::Status& status, int exit_status) {
 
 void Acquirer::Finish(std::optional<int> failure) {
   wait_report_.End();
+  internal::Internals::SharedOf(client_)->waits->set_on_outage(nullptr);
   source_ = nullptr;
   done_(std::exchange(hold_, {}), failure);
 }

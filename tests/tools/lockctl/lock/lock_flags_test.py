@@ -263,6 +263,8 @@ class LockFlagsTest(LockctlTest):
             words = shlex.split(unit["Service"]["ExecStart"])
             if words[0] == "/bin/sh":  # tests/once/year_test.py checks the key that the shell computes.
                 words = shlex.split(words[2])[1:]
+            (self.cluster.folder / "jobs.env").write_text(f"LOCKD_ENDPOINTS={self.cluster.endpoints[0]}")
+            words[words.index("/etc/lockd/jobs.env")] = "jobs.env"
             service = self.start(*words[1:words.index("--")], *STEADY, *HOLD).expect("up\n")
             service.process.terminate()
             service.exits(143)
