@@ -145,7 +145,7 @@ job_overload() {
 job_ends() {
   build_adapters
   table_of_ends all
-  table_of_ends sample --balancer
+  OPENSSL_CONF=/dev/null table_of_ends sample --balancer # See job_overload.
 }
 
 # These three run the whole conformance suite.

@@ -86,7 +86,7 @@ def main() -> int:
                 print(f"{name} lacks {', '.join(sorted(lacks))}; the adapter of a library must support "
                       f"everything. For other adapters, pass --partial {name}", file=sys.stderr)
                 return 1
-        results = suite.run(jobs, ends.START_INTERVAL) if arguments.table else suite.run(jobs)
+        results = suite.run(jobs, ends.START_INTERVAL, ends.RUNNING_MAX) if arguments.table else suite.run(jobs)
     except (OSError, Violation) as error:
         print(f"cannot run the suite: {error}", file=sys.stderr)
         return 1

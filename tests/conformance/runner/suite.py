@@ -54,8 +54,8 @@ class Suite:
         self._clusters: dict[ClusterFactory, Cluster] = {}
         self.adapters = {name: _start_adapter(scope, name, command) for name, command in commands.items()}
 
-    def run(self, jobs: Sequence[Job], start_interval: float = _START_INTERVAL) -> list[Result]:
-        with ThreadPoolExecutor(len(jobs)) as threads:
+    def run(self, jobs: Sequence[Job], start_interval: float = _START_INTERVAL, running_max: int = 0) -> list[Result]:
+        with ThreadPoolExecutor(running_max or len(jobs)) as threads:
             futures = []
             for job in jobs:
                 futures.append(threads.submit(self._run_job, job))

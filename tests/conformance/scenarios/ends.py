@@ -18,6 +18,7 @@ from runner.scenario import TTL, Run, Scenario
 from runner.verdicts import TIMEOUT, Inconclusive, Rule, Violation, poll, sleep_until
 
 START_INTERVAL = 0.25  # seconds for each interface of a cell
+RUNNING_MAX = 12  # cells; otherwise a slow machine would get ever more work
 _LONG = 600  # seconds of a delay, and of the rivals' TTL
 _MAX_HOLD = 40  # The cluster's margin of 1% is then long enough for a wrong release to arrive.
 _WAIT = 6
