@@ -94,6 +94,7 @@ class Cluster(nodes.SecureCluster):
 
     def revive(self, node: int) -> None:
         """Starts a node again that has exited."""
+        self.nodes[node].wait()  # A killed process keeps its data directory locked for a moment.
         self.start(node)
         self._down.remove(node)
 

@@ -169,7 +169,8 @@ class _Trial:
         successor.release()
         if previous not in allowed.previous or is_delayed != end_table.is_delayed(self._cell, previous):
             raise Violation(Rule.WRONG_RESULT, f"after {request}, the next holder was told '{previous}', "
-                            f"{'after' if is_delayed else 'without'} a delay; allowed: {sorted(allowed.previous)}")
+                            f"{'after' if is_delayed else 'without'} a delay; allowed: {sorted(allowed.previous)}",
+                            self._tolerance())
         if self._cell.form == "once":
             [job] = json.loads(cluster.lockctl("jobs", self._name, "--json").stdout) or [{"state": "missing"}]
             if job["state"] not in allowed.jobs:
