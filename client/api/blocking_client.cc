@@ -4,6 +4,7 @@
 #include <chrono>
 #include <functional>
 #include <optional>
+#include <thread>
 #include <utility>
 
 #include "client/api/blocking_call.h"
@@ -65,7 +66,7 @@ AcquireResult WaitForGrant(const std::shared_ptr<internal::SessionOwner>& sessio
   });
   internal::WatchForExitOncePerThread();
   if (!result.has_value()) return internal::ResultOf(AcquireStatus::kSessionLost, kClientEnded);
-  if (const auto& hold = internal::StateOf(result->lock)) hold->is_blocking = true;
+  if (const auto& hold = internal::StateOf(result->lock)) hold->OnReturnedByBlockingCall();
   return *std::move(result);
 }
 
@@ -102,9 +103,10 @@ BlockingClient::~BlockingClient() {
     client::NeverDestroy(on_exit_);
   }
   if (must_not_post) return;
-  const auto close = [shared = shared_, is_exit](std::function<void()> done) {
-    boost::asio::post(shared->loop.strand, [shared, is_exit, done = std::move(done)] {
-      shared->CloseAll(/*keeps_holds=*/is_exit, done);
+  const auto close = [shared = shared_, is_exit,
+                      self = std::this_thread::get_id()](std::function<void()> done) {
+    boost::asio::post(shared->loop.strand, [shared, is_exit, self, done = std::move(done)] {
+      shared->CloseAll(self, /*keeps_holds=*/is_exit, done);
     });
   };
   const auto abandon = [shared = shared_] {
@@ -157,7 +159,9 @@ absl::StatusOr<BlockingResumedSession> BlockingClient::ResumeSessionOrStop(
         internal::StartResume(shared_, std::move(ticket), slot, std::move(done));
       });
   if (!resumed.ok()) return resumed.status();
-  for (const DistributedLock& lock : resumed->locks) internal::StateOf(lock)->is_blocking = true;
+  for (const DistributedLock& lock : resumed->locks) {
+    internal::StateOf(lock)->OnReturnedByBlockingCall();
+  }
   return BlockingResumedSession{.session = BlockingSession(std::move(resumed->session)),
                                 .locks = std::move(resumed->locks)};
 }

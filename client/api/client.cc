@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -144,7 +145,8 @@ std::shared_ptr<ClientShared> MakeClientShared(const asio::any_io_executor& exec
                                         std::move(checked), background, RandomSeed());
 }
 
-void ClientShared::CloseAll(bool keeps_holds, absl::AnyInvocable<void()> done) {
+void ClientShared::CloseAll(std::thread::id closer, bool keeps_holds,
+                            absl::AnyInvocable<void()> done) {
   // Runs `done` when the last close lets go of it.
   struct Last {
     explicit Last(absl::AnyInvocable<void()> to_run) : run(std::move(to_run)) {}
@@ -161,6 +163,7 @@ void ClientShared::CloseAll(bool keeps_holds, absl::AnyInvocable<void()> done) {
     const std::shared_ptr<SessionCore> core = weak.lock();
     if (core == nullptr) continue;
     if (keeps_holds) core->LeaveIfHolding();
+    core->LeaveIfUsedBeside(closer);
     core->Close([last](const absl::Status&) {});
   }
 }

@@ -1,6 +1,7 @@
 #include "client/c/c_client.h"
 
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -52,11 +53,14 @@ Outcome CClient::Acquire(const LockRequest& request, const std::stop_token& stop
 
 void CClient::Close() {
   is_closed_ = true;
-  // During exit(), the destructor would keep the locks, but the program has asked for their end.
+  // During exit(), the destructor would also keep this thread's locks, whose end it has asked for.
   if (const auto& source = sessions_.source();
       internal::IsRunningExit() && !source->shared()->process.IsInherited()) {
-    source->shared()->loop.Post([source] {
-      if (const auto session = source->Find()) session->Close(nullptr);
+    source->shared()->loop.Post([source, self = std::this_thread::get_id()] {
+      const auto session = source->Find();
+      if (session == nullptr) return;
+      session->LeaveIfUsedBeside(self);
+      session->Close(nullptr);
     });
   }
   client_.reset();

@@ -61,7 +61,10 @@ Outcome CLock::Convert(LockMode mode, std::chrono::milliseconds wait, const std:
 
 void CLock::HandOn() {
   const std::shared_lock guard(lock_mutex_);
-  if (const auto& hold = internal::StateOf(lock_)) hold->thread = 0;
+  if (const auto& hold = internal::StateOf(lock_)) {
+    hold->thread = 0;
+    hold->is_handed_on = true;
+  }
 }
 
 Outcome CLock::Release() {

@@ -10,6 +10,7 @@
 #include <memory>
 #include <stop_token>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -42,8 +43,9 @@ struct ClientShared {
         random(seed) {}
 
   // Ends all sessions that were opened here; `done` (on the loop) when all are closed or have given
-  // up. With `keeps_holds`, a session that has holds is left to expire.
-  void CloseAll(bool keeps_holds, absl::AnyInvocable<void()> done);
+  // up. A session is left to expire if a thread other than `closer` may use its holds, or, with
+  // `keeps_holds`, if it has any.
+  void CloseAll(std::thread::id closer, bool keeps_holds, absl::AnyInvocable<void()> done);
   // After CloseAll, completes all remaining operations without waiting for the cluster.
   void AbandonAll();
 

@@ -206,6 +206,18 @@ void SessionCore::LeaveIfHolding() {
   Flush();
 }
 
+void SessionCore::LeaveIfUsedBeside(std::thread::id closer) {
+  std::string name;
+  holds_.ForEach([&](const HoldState& hold) {
+    if (name.empty() && hold.MayBeUsedBeside(closer)) name = QuoteForLog(hold.asked.name);
+  });
+  if (name.empty() || fsm_.is_over()) return;
+  loop_.warnings->WarnUnlessQuiet(absl::StrCat(
+      "lost the lock ", name,
+      ": its client was closed while another thread may use it, so its session is left to expire"));
+  LeaveIfHolding();
+}
+
 void SessionCore::ForEachWait(absl::FunctionRef<void(const HoldState&, LocalTime)> function) {
   acquires_.ForEach(
       [&](OperationId, const AcquireCall& call) { function(*call.hold, call.long_at); });

@@ -28,6 +28,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -146,6 +147,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   // If the program still has holds, cancels the waits and drops the connection, so that the holds
   // last until the session expires. The program sees them as lost.
   void LeaveIfHolding();
+  // Does that, with a warning, if a thread other than `closer` may be working under a hold.
+  void LeaveIfUsedBeside(std::thread::id closer);
   // Closes the session without waiting for a reply, and completes every pending operation.
   void Abandon();
   // Called when the io_context shuts down. Destroys the pending handlers without calling them.

@@ -202,6 +202,7 @@ void LockOwners::HandOn() {
   const auto self = Find(CallerId());
   if (self == owners_.end()) return;
   StateOf(VisibleHold())->thread = kHandedOn;
+  StateOf(VisibleHold())->is_handed_on = true;
   self->thread = kHandedOn;
 }
 

@@ -77,6 +77,8 @@ DIFFERENCES = [
                "C, and an explicit session of C++, confirm a revocation at once unless an option is set."),
     Difference(("cpp", "blocking", "c"), lambda cell: cell.step in ("closes", "exits") and cell.connection != "healthy",
                _or_expiry, "A lock's destructor does not wait for the cluster's reply, and a client's waits only briefly."),
+    Difference(("cpp", "c"), lambda cell: cell.event == "closed", lambda it: replace(it, is_prompt=False),
+               "Closing destroys the client, so nothing is left to give the session back."),
     Difference(("async",), lambda cell: cell.step == "exits" or cell.event == "outage", _or_expiry,
                "It sends requests only while the program's io_context runs, and does not keep that running for a lost session."),
     Difference(("lockctl",), lambda cell: cell.event in LOSSES,

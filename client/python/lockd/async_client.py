@@ -8,7 +8,7 @@ from typing import Any, ParamSpec, TypeVar
 
 from . import arguments, lazy
 from .arguments import Duration, Name, Names, Value
-from .async_lock import AsyncLock, perform, wait_for_callbacks
+from .async_lock import AsyncLock, current_task, perform, wait_for_callbacks
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
 from .driver import Close
@@ -136,12 +136,12 @@ class AsyncClient(BaseClient):
     async def close(self) -> None:
         """Releases all locks and cancels all requests.
 
-        If a task is inside an `async with` block, its lock counts as lost at once, and expires when all such blocks
-        have ended.
+        A lock that is in an `async with` block, belongs to another running task or was handed on counts as lost at once.
+        It expires when all such locks have been released, or after the TTL.
         """
         self._is_closed = True
         if not self._driver.is_inherited():
-            close = Close()
+            close = Close(current_task())
             try:
                 await wait_for_callbacks(self._driver)
             except BaseException:  # A cancelled close() still closes.

@@ -175,8 +175,9 @@ class Client(BaseClient):
         """Releases all locks and cancels all requests.
 
         It first waits up to 10 seconds for running `on_lost` callbacks, and then up to 5 seconds for the cluster to
-        confirm the releases. If any thread is inside a `with` block, its lock counts as lost at once, and expires
-        when all such blocks have ended. For a daemon thread, `close` waits up to 10 seconds for that.
+        confirm the releases. A lock that is in a `with` block, belongs to another running thread or was handed on
+        counts as lost at once. It expires when all such locks have been released, or after the TTL. For the block of a
+        daemon thread, `close` waits up to 10 seconds.
         """
         self._is_closed = True
         if not self._is_finalizing() and not self._driver.is_inherited():

@@ -32,8 +32,12 @@ class Close(Drain):
     """Releases all locks and ends the driver.
 
     The lock of a running block is only marked as lost. That includes the caller's own, because it may be a signal handler.
-    After the last such block, the driver gives the session back as lost, and ends.
+    So is a lock that another thread or task may use. When the last of these is released, the driver gives the session back
+    as lost, and ends.
     """
+
+    def __init__(self, caller: Owner) -> None:
+        self.caller = caller
 
 
 class _Exit(Drain):
@@ -168,7 +172,7 @@ class Driver:
             return user is not caller() and getattr(user, "daemon", False)
 
         awaited = set(filter(is_awaited, list(self._holds)))
-        self.wait(Close())
+        self.wait(Close(caller))
         deadline = clock.now() + callbacks.WAIT_MAX
         while self.can_wait() and not self._end and clock.now() < deadline and not awaited.isdisjoint(list(self._holds)):
             time.sleep(callbacks.POLL_INTERVAL)
@@ -257,7 +261,7 @@ class Driver:
     def _close(self, close: Close, now: float) -> None:
         self._is_closed = True
         self._fail_waiters(_CLOSED, now)
-        closed, in_use = [], set()
+        closed, in_use, running = [], set(), set(threading.enumerate())
         for hold in list(self._holds):
             # A block that starts now either sees the loss, or is seen by the second read of `hold.block`. One that ends
             # because of the loss is seen by the first.
@@ -266,7 +270,9 @@ class Driver:
                 hold.loss = "its client was closed"
                 closed.append(hold)
             block = block or hold.block
-            if is_open and block:
+            if is_open and (block or hold.may_be_used_beside(close.caller, running)):
+                if not block:  # Its release may never come.
+                    self._machine.stop_renewals(hold)
                 hold.lost_until_ms = hold.lost_until_ms or NEVER
                 in_use.add(hold)
                 self._wake_observers(hold)

@@ -64,6 +64,13 @@ class Hold(Acquire):
         block = self.block
         return (block.owner if block else self.owner) == owner
 
+    def may_be_used_beside(self, caller: Owner, running: set[threading.Thread]) -> bool:
+        """Returns whether the hold was handed on, or belongs to another thread or task that still runs."""
+        owner = self.caller()
+        if owner is None or owner is caller():
+            return self.caller is nobody
+        return owner in running if isinstance(owner, threading.Thread) else not owner.done()
+
     def is_blocked_by(self, holds: Iterable["Hold"]) -> bool:
         """Returns whether this request, which the cluster has reported as busy, needs one of `holds` to end."""
         spec, held = self.spec, [(dict(hold.spec.claims), hold.spec.permits) for hold in holds]

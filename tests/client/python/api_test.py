@@ -214,6 +214,31 @@ class LossTest(WithClients):
         self.assertTrue(eventually(lambda: "client" not in [
             session["owner_id"] for session in json.loads(self.cluster.ask("sessions", "--json"))]))
 
+    def test_close_lets_a_handle_expire_that_another_thread_may_use(self) -> None:
+        for take in (lambda client: client.lock("a").hand_on(), lambda client: self.threads.submit(client.lock, "a").result()):
+            client = lockd.Client(self.cluster.endpoints, ttl=3)
+            lock = take(client)
+            client.close()
+            self.assertFalse(lock.held)
+            with self.rival.lock("a", wait=TIMEOUT) as successor:
+                self.assertEqual(successor.previous, "expired")
+
+    def test_close_releases_the_handle_of_a_thread_that_has_ended(self) -> None:
+        locks = []
+        (thread := threading.Thread(target=lambda: locks.append(self.client.lock("a")))).start()
+        thread.join()
+        self.client.close()
+        with self.rival.lock("a", wait=TIMEOUT) as successor:
+            self.assertEqual(successor.previous, "released")
+
+    def test_after_a_close_a_long_block_does_not_keep_a_finished_one_locked(self) -> None:
+        client = lockd.Client(self.cluster.endpoints, ttl=3)
+        with self.assertRaises(lockd.LockLost), client.lock("long"):
+            with self.assertRaises(lockd.LockLost), client.lock("a"):
+                client.close()
+            with self.rival.lock("a", wait=TIMEOUT) as successor:
+                self.assertEqual(successor.previous, "expired")
+
 
 class SelfDeadlockTest(WithClients):
     def test_a_thread_cannot_wait_forever_for_its_own_lock(self) -> None:

@@ -98,7 +98,7 @@ class Request:
 def serve() -> None:
     clients: dict[str, c_void_p] = {}
     requests: dict[str, Request] = {}
-    emit("ready", "early-close", "election", "future", "mutex", "once", "patience", "term")
+    emit("ready", "election", "future", "mutex", "once", "patience", "term")
     for command in read_commands():
         match command:
             case Open():

@@ -377,6 +377,13 @@ class OpenClient {
     }
   }
 
+  // Sessions and mutexes may outlive their client, so guards may still be open.
+  ~OpenClient() {
+    if (way_ == Way::kMutex) client_.reset();
+  }
+  OpenClient(const OpenClient&) = delete;
+  OpenClient& operator=(const OpenClient&) = delete;
+
   // `fields` are those of the command "acquire". Adds its requests to `by_id`.
   void Start(const Fields& fields, std::map<std::string, Request*>* by_id) {
     const milliseconds wait =
@@ -469,10 +476,11 @@ class OpenClient {
   // These holds belong to no thread, and an asynchronous release may not be sent before an exit.
   // An idle Client does nothing in the background, so that io_context::run can return.
   // These mutexes have sessions of their own, and each new session chooses its cluster.
-  Emit(absl::StrCat("ready early-close future patience term-options ",
-                    way == Way::kMutex     ? "once one-cluster term"
-                    : way == Way::kAcquire ? "election mutex ownership"
-                                           : "background election exit mutex once ownership"));
+  Emit(absl::StrCat("ready future patience term-options ",
+                    way == Way::kMutex ? "once one-cluster term"
+                    : way == Way::kAcquire
+                        ? "early-close election mutex ownership"
+                        : "background early-close election exit mutex once ownership"));
   [[maybe_unused]] const auto work = boost::asio::make_work_guard(AsyncContext());
   for (int i = 0; i < 2 && way == Way::kAsync; ++i)
     std::thread([] { AsyncContext().run(); }).detach();

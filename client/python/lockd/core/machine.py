@@ -95,6 +95,12 @@ class Machine:
             session.locks.withdraw(operation)
         self.outputs.complete(operation, failure)
 
+    def stop_renewals(self, hold: Acquire) -> None:
+        """Lets the session of this hold expire, unless it is given back first."""
+        for session in self._sessions:
+            if session.locks.lease is hold.lease:
+                session.locks.lost_until_ms = NEVER
+
     def greet(self, link_id: int, identity: LinkIdentity) -> None:
         """Sends the hello of a new dial, once the driver has chosen its credentials."""
         if link := self._finder.dials.get(link_id):

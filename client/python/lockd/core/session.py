@@ -96,7 +96,7 @@ class Session:
             return min(wake_at, self._attach_or_close(link, now))
         if lease and lease.is_usable:
             wake_at = min(wake_at, self.locks.send(link, now))
-        if self.has_expired:
+        if self.has_expired or self.locks.lost_until_ms == NEVER:  # Renewals would keep the lost locks blocked.
             return wake_at
         if now >= self._renew_at:
             self._send_keep_alive(link, now)
