@@ -144,19 +144,19 @@ func (c *Client) attempt(ctx context.Context, request *pb.AcquireRequest, outer 
 	if a.err != nil {
 		return a, a.err
 	}
-	c.awaitWithdrawal(a)
+	c.awaitBriefly(a.wake, func() bool { return a.id == 0 || a.isOver })
 	return a, errRetry
 }
 
-// awaitWithdrawal waits briefly until the cluster has ended an abandoned request, because the program
-// may exit next. It unlocks Client.mu meanwhile.
-func (c *Client) awaitWithdrawal(a *acquire) {
+// awaitBriefly waits for the reply to a withdrawal or a give-back, because the program may exit next.
+// It unlocks Client.mu meanwhile.
+func (c *Client) awaitBriefly(wake <-chan struct{}, isAnswered func() bool) {
 	limit, cancel := context.WithTimeout(context.Background(), cancelWaitMax)
 	defer cancel()
-	for a.id != 0 && !a.isOver && limit.Err() == nil {
+	for !isAnswered() && limit.Err() == nil {
 		c.mu.Unlock()
 		select {
-		case <-a.wake:
+		case <-wake:
 		case <-limit.Done():
 		}
 		c.mu.Lock()
@@ -286,7 +286,9 @@ func (l *Lock) unlock(isUnused bool) error {
 	if a.err != nil && !a.isOver && !a.isRevoked && !isUnused {
 		s.dropLost(a)
 	}
-	s.giveBackIfLost()
+	if request := s.giveBackIfLost(); request != nil {
+		c.awaitBriefly(c.lost.answered, func() bool { return !c.lost.isPending(request) })
+	}
 	if !a.isOver {
 		s.release(a)
 		c.flush()

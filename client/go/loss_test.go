@@ -81,6 +81,39 @@ func TestALockThatIsLostWithARevokedOuterLockIsGivenBack(t *testing.T) {
 	received[*pb.AbandonSessionRequest](t, node, 1)
 }
 
+// The program may exit next, so these calls wait for their replies. Here those never come.
+func TestAWithdrawalAndAGiveBackAreAwaited(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, atLevelSix().and(always[*pb.CancelRequest](silence)).and(always[*pb.AbandonSessionRequest](silence)))
+	expectWait := func(what string, call func()) {
+		started := time.Now()
+		if call(); time.Since(started) < cancelWaitMax {
+			t.Error(what, "has returned before its reply")
+		}
+	}
+	outer := hold(t, node.client, "outer")
+	inner, err := node.client.Lock(outer.Context(), "inner")
+	expect(t, err)
+	node.client.mu.Lock()
+	node.client.session.onMarks(&pb.HoldMarks{RevokedAcquireIds: []uint64{1}})
+	node.client.mu.Unlock()
+	expect(t, inner.Unlock(), ErrLost)
+	expectWait("Unlock", func() { expect(t, outer.Unlock(), ErrLost) })
+
+	node = newFakeNode(t, always[*pb.AcquireRequest](silence).and(always[*pb.CancelRequest](silence)))
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() {
+		_, err := node.client.Lock(ctx, "a")
+		done <- err
+	}()
+	received[*pb.AcquireRequest](t, node, 1)
+	expectWait("Lock", func() {
+		cancel()
+		expect(t, <-done, context.Canceled)
+	})
+}
+
 func TestMaxHoldEndsOnlyItsLock(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, usual)

@@ -12,23 +12,32 @@ import (
 // an outage. Close does not wait for it. Client.mu guards it.
 type lostSessions struct {
 	requests    map[*pb.AbandonSessionRequest]*link // with the link that owes the reply, or nil
+	answered    chan struct{}                       // is notified after each reply
 	pausedUntil time.Time
 	isSupported bool // A hello has shown feature level 6. A restarted relay may show less.
 }
 
 // giveBackIfLost gives the session back if its deadline has passed, and no code runs under its locks.
-func (s *session) giveBackIfLost() {
+// It returns the request, or nil.
+func (s *session) giveBackIfLost() *pb.AbandonSessionRequest {
 	c := s.client
 	if !s.isLost || s.holds > 0 || c.isClosing {
-		return
+		return nil
 	}
 	s.isLost = false
 	if c.lost.requests == nil {
-		c.lost.requests = map[*pb.AbandonSessionRequest]*link{}
+		c.lost.requests, c.lost.answered = map[*pb.AbandonSessionRequest]*link{}, make(chan struct{}, 1)
 	}
-	c.lost.requests[&pb.AbandonSessionRequest{SessionId: s.id, Nonce: s.nonce[:], IsLost: true}] = nil
+	request := &pb.AbandonSessionRequest{SessionId: s.id, Nonce: s.nonce[:], IsLost: true}
+	c.lost.requests[request] = nil
 	c.activate()
 	c.flush()
+	return request
+}
+
+func (lost *lostSessions) isPending(request *pb.AbandonSessionRequest) bool {
+	_, isListed := lost.requests[request]
+	return isListed
 }
 
 func (lost *lostSessions) flush(l *link) {
@@ -50,6 +59,7 @@ func (lost *lostSessions) send(l *link, request *pb.AbandonSessionRequest) {
 			lost.requests[request], lost.pausedUntil = nil, time.Now().Add(retryAfter(refusal))
 		} else {
 			delete(lost.requests, request)
+			notify(lost.answered)
 		}
 	})
 }
