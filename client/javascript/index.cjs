@@ -48,6 +48,7 @@ __export(index_exports, {
 module.exports = __toCommonJS(index_exports);
 var import_node_async_hooks = require("node:async_hooks");
 var import_node_os2 = require("node:os");
+var import_node_util4 = require("node:util");
 
 // connection.mjs
 var import_node_crypto2 = require("node:crypto");
@@ -242,7 +243,11 @@ async function call(cluster, path, body, limit, stop) {
         throw new Error("the node belongs to another cluster");
       }
       if (time) cluster.skew_ms = time - Date.now();
-      if (status === 408) slowness = time ? 2 * Math.max(margin, age()) : Infinity;
+      if (status === 408) {
+        const isFirst = !slowness;
+        slowness = time ? 2 * Math.max(margin, age()) : Infinity;
+        if (isFirst && time) return;
+      }
       const isTemporary = status >= 500 || status === 408 || body?.lease && [404, 421, 429].includes(status);
       if (isTemporary) throw new Error((await response.text()).trim() || `status ${status}`);
       const json = await response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
@@ -826,6 +831,7 @@ var Client = class {
   #owner;
   #log;
   #warnOfKey;
+  #hasWarnedOfGenerator = false;
   /** @type {Map<api.Lock, api.Claim[]>} */
   #holds = /* @__PURE__ */ new Map();
   /** @type {Map<string, {count: number, isHeld?: boolean}>} the waits for the same names, and the cause of their last warning */
@@ -892,7 +898,15 @@ var Client = class {
     refuseGenerator(work);
     const lock = await this.lock(names, options);
     const outer = (guards.getStore() ?? []).filter((each) => each.held());
-    return guard(lock, () => guards.run([...outer, lock], work, lock));
+    const result = await guard(lock, () => guards.run([...outer, lock], work, lock));
+    this.#warnOfGenerator(result, names);
+    return result;
+  }
+  /** @type {(result: unknown, names: unknown) => void} */
+  #warnOfGenerator(result, names) {
+    if (!import_node_util4.types.isGeneratorObject(result) || this.#hasWarnedOfGenerator) return;
+    this.#hasWarnedOfGenerator = true;
+    this.#log(`lockd: the work under ${JSON.stringify(names)} has returned a generator, whose code runs without the lock`);
   }
   /** @type {api.Client["elect"]} */
   async elect(name, task, options = {}) {
@@ -908,7 +922,10 @@ var Client = class {
         await lock.release().catch(() => wasLost = true);
         return { result, stop };
       }, options);
-      if (!wasLost) return await term.result;
+      if (!wasLost) {
+        this.#warnOfGenerator(await term.result, name);
+        return await term.result;
+      }
       await term.result.catch((error) => {
         if (error?.name === "AbortError" || [error, error?.cause].includes(term.stop.reason)) return;
         this.#log(`lockd: the leader of ${JSON.stringify(name)} failed after the end of its term: ${error?.stack ?? error}`);

@@ -1,6 +1,7 @@
 // The npm package: adds the clients' rules, elections and scheduled jobs to lockd.mjs. types.d.ts documents the API.
 import {AsyncLocalStorage} from "node:async_hooks";
 import {hostname} from "node:os";
+import {types} from "node:util";
 import {connection} from "./connection.mjs";
 import {call, failure, finish, guard, hold, identify} from "./lockd.mjs";
 import {keyWarner, once, unusedLocks} from "./once.mjs";
@@ -30,6 +31,7 @@ export class Client {
   #owner;
   #log;
   #warnOfKey;
+  #hasWarnedOfGenerator = false;
   /** @type {Map<api.Lock, api.Claim[]>} */
   #holds = new Map();
   /** @type {Map<string, {count: number, isHeld?: boolean}>} the waits for the same names, and the cause of their last warning */
@@ -91,7 +93,16 @@ export class Client {
     refuseGenerator(work);
     const lock = await this.lock(names, options);
     const outer = (guards.getStore() ?? []).filter((each) => each.held());
-    return guard(lock, () => guards.run([...outer, lock], work, lock));
+    const result = await guard(lock, () => guards.run([...outer, lock], work, lock));
+    this.#warnOfGenerator(result, names);
+    return result;
+  }
+
+  /** @type {(result: unknown, names: unknown) => void} */
+  #warnOfGenerator(result, names) {
+    if (!types.isGeneratorObject(result) || this.#hasWarnedOfGenerator) return;
+    this.#hasWarnedOfGenerator = true;
+    this.#log(`lockd: the work under ${JSON.stringify(names)} has returned a generator, whose code runs without the lock`);
   }
 
   /** @type {api.Client["elect"]} */
@@ -107,7 +118,10 @@ export class Client {
         await lock.release().catch(() => (wasLost = true));
         return {result, stop};
       }, options);
-      if (!wasLost) return await term.result;
+      if (!wasLost) {
+        this.#warnOfGenerator(await term.result, name);
+        return await term.result;
+      }
       await term.result.catch((error) => {
         if (error?.name === "AbortError" || [error, error?.cause].includes(term.stop.reason)) return;
         this.#log(`lockd: the leader of ${JSON.stringify(name)} failed after the end of its term: ${error?.stack ?? error}`);

@@ -261,7 +261,11 @@ export async function call(cluster, path, body, limit, stop) {
         throw new Error("the node belongs to another cluster");
       }
       if (time) cluster.skew_ms = time - Date.now();
-      if (status === 408) slowness = time ? 2 * Math.max(margin, age()) : Infinity;
+      if (status === 408) {
+        const isFirst = !slowness;
+        slowness = time ? 2 * Math.max(margin, age()) : Infinity;
+        if (isFirst && time) return; // The clock is corrected, so the retry needs no pause, which fake timers would not end.
+      }
       // A holder does not give up its lease because of the limits or the settings of one node or proxy.
       const isTemporary = status >= 500 || status === 408 || (body?.lease && [404, 421, 429].includes(status));
       if (isTemporary) throw new Error((await response.text()).trim() || `status ${status}`);

@@ -73,6 +73,15 @@ class Package(SharedClusterTest):
               assert.deepEqual(seen, [true, true]);
             }""")
 
+    def test_a_returned_generator_draws_one_warning(self):
+        self.run_program("""
+            async function* rows() {}
+            for (const form of ["withLock", "elect"]) {
+              const lines = [], own = new Client({endpoints: process.env.LOCKD_API, log: (line) => lines.push(line)});
+              for (let count = 0; count < 2; count++) await own[form](name, () => rows());
+              assert.equal(lines.filter((line) => line.includes("returned a generator")).length, 1);
+            }""".replace("process.env.LOCKD_API", json.dumps([f"http://{self.cluster.apis[0]}"])))
+
     def test_endpoints_are_compared_unless_they_are_dead_or_name_no_cluster(self):
         self.run_program(f"""
             const [own, other, dead] = {[f"http://{it}" for it in (self.cluster.apis[0], Cluster(self, 1).apis[0], free_address(self))]};
@@ -286,6 +295,10 @@ class Package(SharedClusterTest):
         self.run_program("""
             (await import("node:timers/promises")).default.setImmediate = () => new Promise(() => {});
             for (let count = 0; count < 20; count++) await client.withLock(name, () => {});""")
+        self.run_program("""
+            (await import("node:timers/promises")).default.setTimeout = () => new Promise(() => {});
+            Date.now = () => 1e12;
+            await client.withLock(name, () => {});""")
 
     def test_names_and_values_mean_the_same_as_in_other_clients(self):
         texts = [self.name + text for text in ("out\\x64", "\\", "Å/../ +%\n😀")]
