@@ -23,17 +23,29 @@ void PrintWithoutWaiting(const std::string& message) {
   if (poll(&output, 1, 0) == 1 && output.revents == POLLOUT) PrintMessage(message);
 }
 
+namespace {
+
+// A hold that expires gets its delays.
+std::string AndDelay(const LockArguments& lock) {
+  const std::chrono::milliseconds delay = std::max(lock.acquire.at_least, lock.acquire.lock_delay);
+  if (delay.count() == 0) return "";
+  return absl::StrCat(", and a delay of up to ", FormatDurationMs(delay.count()));
+}
+
+}  // namespace
+
 void PrintUnconfirmedRelease(const LockArguments& lock) {
-  PrintMessage(absl::StrCat("the cluster has not confirmed the release of ",
-                            ShownNames(lock.claims), ": it is free after ",
-                            FormatDurationMs(lock.session.ttl.count()), " at the latest"));
+  PrintMessage(absl::StrCat(
+      "the cluster has not confirmed the release of ", ShownNames(lock.claims),
+      ": it is free after ", FormatDurationMs(lock.session.ttl.count()),
+      AndDelay(lock).empty() ? " at the latest" : AndDelay(lock) + ", which lockctl unlock ends"));
 }
 
 void PrintUnconfirmedWithdrawal(const LockArguments& lock, std::chrono::milliseconds ttl) {
   PrintMessage(absl::StrCat(
       "warning: the cluster has not confirmed the withdrawal, so the request for ",
       ShownNames(lock.claims), " may still be granted, and then blocks the lock for up to ",
-      FormatDurationMs(ttl.count()), "; lockctl unlock --now ends such a hold"));
+      FormatDurationMs(ttl.count()), AndDelay(lock), "; lockctl unlock --now ends such a hold"));
 }
 
 void PrintUnmarked(const LockArguments& lock, const std::string& why) {
