@@ -182,6 +182,8 @@ std::optional<Exit> Server::Start() {
   }
   node::NodeOptions node_options = MakeNodeOptions(*opened, *std::move(origin));
   node_options.accepted_links_max = descriptors->peer_links;
+  if (!runner_->peer_listener().is_loopback())  // A trial on one machine starts at once.
+    node_options.founding_delay_ms = node::DialPolicy::kDialledWithinMs;
   auto node = std::make_unique<node::Node>(
       std::move(node_options), std::move(opened->log.log), net::NodeRunner::Now(),
       node::RecoveredSnapshots{.to_load = opened->snapshot, .kept = std::move(opened->kept)});
@@ -459,6 +461,7 @@ node::NodeOptions Server::MakeNodeOptions(const storage::OpenedStorage& opened,
   if (origin.is_restored && options.cluster_id.is_zero()) options.restored_from = opened.snapshot;
   options.joins = origin.joins();
   options.has_join_flag = config_.join.has_value();
+  options.lacks_join_and_peers = !options.has_join_flag && config_.peers.size() < 2;
   options.bootstrap_members = std::move(origin.founders);
   if (config_.peers_given) options.address_hints = config_.peers;
   options.contact_address = std::move(origin.contact_address);

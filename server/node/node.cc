@@ -62,6 +62,7 @@ Node::~Node() = default;
 void Node::Impl::RunPhases() {
   housekeeping.BeginTurn(context.now);
   const bool is_due = housekeeping.are_due();
+  if (is_due) replication.FoundIfDue();
   const bool is_member = peers.participates();
 
   // Time passes first, so that no entry is stamped with a time before its commands arrived.

@@ -82,7 +82,11 @@ struct NodeOptions {
   std::optional<raft::SnapshotId> restored_from;
   // The directory was made to join a cluster: there are no bootstrap members.
   bool joins = false;
-  bool has_join_flag = false;  // in this run, whatever the directory was made for
+  bool has_join_flag = false;         // in this run, whatever the directory was made for
+  bool lacks_join_and_peers = false;  // likewise; with an empty directory, it would bootstrap alone
+  // How long a sole bootstrap member with an empty directory waits before it forms its cluster, so
+  // that a cluster to which it belongs can dial it first.
+  int64_t founding_delay_ms = 0;
   // host:port where the other nodes reach a member of it, to be asked as long as this node knows
   // nobody; may be empty when it has joined before.
   std::string contact_address;

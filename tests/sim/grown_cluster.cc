@@ -42,16 +42,12 @@ void GrownCluster::Add(SimNode& joiner, const SimNode& contact) {
          [&] { return std::ranges::any_of(run_.log.reference().members(), is_voter); });
 }
 
-// The node cannot know better until a member has dialled it, so clients stay away for that long.
 void GrownCluster::Wipe(SimNode& victim) {
   victim.Crash();
   LOCKD_CHECK(victim.DamageDisk(SimNode::Damage::kWiped), "the node has no log");
   run_.Wait(static_cast<Time>(run_.random.Between(20, 5'000)) * kMillis);
-  run_.network.BlockBothWays(victim.host(), reader_);
-  for (const auto& client : run_.clients) run_.network.BlockBothWays(victim.host(), client->host());
   victim.Start();
   run_.Wait(kSeconds);
-  run_.network.Heal();
 }
 
 void GrownCluster::Churn() {

@@ -21,8 +21,8 @@ class GrownCluster {
 
   [[nodiscard]] static Swarm SwarmOf(uint64_t seed);
 
-  GrownCluster(Convergence::Run run, Stranger& stranger, HostId reader)
-      : run_(std::move(run)), stranger_(stranger), reader_(reader) {}
+  GrownCluster(Convergence::Run run, Stranger& stranger)
+      : run_(std::move(run)), stranger_(stranger) {}
 
   // The checks of clients and reads fail the run if a second cluster serves.
   void Demand();
@@ -37,7 +37,6 @@ class GrownCluster {
 
   const Convergence::Run run_;
   Stranger& stranger_;
-  const HostId reader_;
 };
 
 }  // namespace lockd::sim

@@ -163,6 +163,7 @@ void SimNode::MakeNode(storage::OpenedStorage opened) {
   }
   node_options.cluster_id_draw = ClusterId(random_.Next() >> 1 | 1);
   node_options.seed = random_.Next();
+  node_options.founding_delay_ms = node::DialPolicy::kDialledWithinMs;
   node_options.disk_reserve_bytes = kDiskReserveBytes;
   node_options.heartbeat_ms = options_.swarm.heartbeat_ms;
   node_options.election_ms_min = options_.swarm.election_ms_min;

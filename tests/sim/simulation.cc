@@ -351,7 +351,7 @@ SimReport Simulation::Run() {
   } else if (options_.seed < GrownCluster::kFirstSeed) {
     GoneCallers(Parts(), http_callers_, *stranger_, callers_).Demand();
   } else {
-    GrownCluster(Parts(), *stranger_, reader_->host()).Demand();
+    GrownCluster(Parts(), *stranger_).Demand();
   }
   injector_->Stop();
   faults_.set_on(false);

@@ -48,6 +48,8 @@ class DialPolicy {
   static constexpr int64_t kRestMsMax = 300;
   // A dial is restarted if it is still pending this long after OnPeerUpdate().
   static constexpr int64_t kAnswerMs = 300;
+  // A node that starts is dialled within this time by the members that can reach it.
+  static constexpr int64_t kDialledWithinMs = kRestMsMax + 200;
 
   explicit DialPolicy(uint64_t seed) : random_(seed) {}
 

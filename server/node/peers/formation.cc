@@ -74,7 +74,8 @@ Formation::Formation(const NodeOptions& options, const raft::RecoveredLog& recov
   SetMembers(options.bootstrap_members);
   const bool is_untouched = IsUntouched(recovered.last_index, recovered.hard_state.term);
   // A directory with a cluster id is a registered one: it was learned by rule (a) or applied.
-  participates_ = !is_untouched || !cluster_id_.is_zero() || (peers_.empty() && !joins_);
+  participates_ = !is_untouched || !cluster_id_.is_zero();
+  if (delays_founding() && (options.founding_delay_ms == 0 || options.is_restored)) FoundAlone();
 }
 
 bool Formation::IsUntouched(raft::Index last_index, raft::Term term) const {
@@ -410,6 +411,8 @@ std::string Formation::ClientAddressOf(NodeId node) const {
 
 std::string Formation::WaitsFor() const {
   if (participates_) return {};
+  if (delays_founding())
+    return "checking that no cluster expects this node, before it forms its own";
   if (joins_) {
     return absl::StrCat("waiting to join the cluster",
                         contact_address_.empty()

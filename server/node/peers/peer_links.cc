@@ -195,6 +195,14 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
     return;
   }
   const Verdict verdict = formation_.OnHello(claim);
+  const bool is_of_other_cluster = claim.cluster_name == options_.cluster_name &&
+                                   !claim.cluster_id.is_zero() &&
+                                   claim.cluster_id != formation_.cluster_id();
+  // Every single node has the id 1 by default, so that id alone is no evidence.
+  if (is_of_other_cluster && hello.to_node_id() != 0 && !link.lacks_certificate &&
+      (options_.node_id != NodeId{1} || !claim.your_incarnation.is_zero())) {
+    is_expected_elsewhere_ = true;
+  }
   // The answer comes before a refusal: it tells the other side what is wrong with it.
   if (!link.is_dialed && is_first) SayHello(id, link);
   switch (verdict.kind) {
@@ -204,12 +212,6 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
       Refuse(id, pb::ERROR_CODE_IDENTITY, verdict.message);
       return;
     case Verdict::Kind::kWrongCluster:
-      // Every single node has the id 1 by default, so that id alone is no evidence.
-      if (hello.to_node_id() != 0 && claim.cluster_name == options_.cluster_name &&
-          !link.lacks_certificate && !claim.cluster_id.is_zero() &&
-          (options_.node_id != NodeId{1} || !claim.your_incarnation.is_zero())) {
-        is_expected_elsewhere_ = true;
-      }
       Refuse(id, pb::ERROR_CODE_WRONG_CLUSTER, verdict.message);
       return;
     case Verdict::Kind::kFatal:

@@ -159,17 +159,43 @@ void Peers::PublishProgress() {
 void Peers::CheckIfStray() {
   const NodeOptions& options = context_.options;
   const bool has_evidence = options.has_join_flag || links_.is_expected_elsewhere();
-  if (!has_evidence || context_.is_stray || !context_.is_serving || options.is_restored) return;
-  if (!WasAlwaysAlone(
-          {.initial = options.bootstrap_members, .last_id = context_.database->last_node_id()}))
-    return;
+  if (!has_evidence || context_.is_stray || options.is_restored) return;
+  const bool is_alone =
+      formation_.delays_founding() ||
+      (context_.is_serving && WasAlwaysAlone({.initial = options.bootstrap_members,
+                                              .last_id = context_.database->last_node_id()}));
+  if (!is_alone) return;
   context_.is_stray = true;
   stray_refusal_ = StrayRefusal(options.node_id, options.has_join_flag);
+}
+
+bool Peers::FoundIfDue() {
+  if (!context_.has_started || !formation_.delays_founding()) return false;
+  CheckIfStray();
+  founds_at_ = context_.is_stray
+                   ? kNeverLocal
+                   : std::min(founds_at_,
+                              context_.now + context_.options.founding_delay_ms * kNanosPerMilli);
+  if (context_.now < founds_at_) return false;
+  founds_at_ = kNeverLocal;
+  formation_.FoundAlone();
+  return true;
+}
+
+void Peers::WarnIfUnprotected() {
+  if (!context_.options.lacks_join_and_peers || context_.raft->configuration().voters.size() < 2 ||
+      std::exchange(has_warned_of_flags_, true)) {
+    return;
+  }
+  context_.outbox.Warn(
+      "this member has neither --join nor --peers, so it may form a second cluster if it loses its "
+      "data directory; set --join to the peer address of another member");
 }
 
 void Peers::Housekeep(const std::string& obstacle) {
   links_.OnTime(context_.now);
   CheckIfStray();
+  WarnIfUnprotected();
   std::string reason = formation_.WaitsFor();
   if (reason.empty()) reason = obstacle;
   if (reason == logged_waiting_reason_) return;
@@ -179,7 +205,7 @@ void Peers::Housekeep(const std::string& obstacle) {
 
 LocalTime Peers::NextWakeup(Timers timers) const {
   if (timers == Timers::kEveryTurn) return removal_message_ ? context_.now : kNeverLocal;
-  return std::min(links_.NextWakeup(), participates() ? links_.delays().NextWakeup() : kNeverLocal);
+  return std::min(links_.NextWakeup(), participates() ? links_.delays().NextWakeup() : founds_at_);
 }
 
 }  // namespace lockd::node

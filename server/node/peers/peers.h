@@ -7,8 +7,8 @@
 // --peers names a node that was never a member, sole_voter_refusal() is set. The node then
 // serves only operators' requests, which let it grow.
 //
-// A node is a *stray* if it has founded a cluster alone although it belongs to another one: it was
-// given --join, or that cluster dials it. A stray answers only status requests, and announces no
+// A node is a *stray* if it was first started alone although it belongs to a cluster: it was given
+// --join, or that cluster dials it. During its founding delay, it then forms none. A stray answers only status requests, and announces no
 // cluster id, so that clients skip it. Only a restart ends that, because the other cluster stops
 // dialling when the member is removed. A cluster that has ever had a second member has no strays.
 // Neither has a restored one, which the remains of its old cluster may still dial.
@@ -77,6 +77,8 @@ class Peers {
   void ExitIfExcluded();
   // Sets `is_stray` if there is evidence. Call it when the node starts to serve.
   void CheckIfStray();
+  // Ends the founding delay when it is over, unless the node is a stray. Returns true if it has.
+  [[nodiscard]] bool FoundIfDue();
   // Updates what the hellos say about this node's log.
   void PublishProgress();
   // Times out, greets and dials. Logs why this node is not an active member yet, whenever the
@@ -85,6 +87,8 @@ class Peers {
   [[nodiscard]] LocalTime NextWakeup(Timers timers) const;
 
  private:
+  void WarnIfUnprotected();
+
   NodeContext& context_;
   Formation formation_;
   PeerLinks links_{context_.options, formation_, context_.outbox};
@@ -95,6 +99,8 @@ class Peers {
   NodeId adopted_last_id_;
   std::vector<state::Member> logged_;
   raft::Index replayed_through_;
+  LocalTime founds_at_ = kNeverLocal;
+  bool has_warned_of_flags_ = false;
   bool has_unapplied_change_ = false;  // at the last FollowLog()
   // A removed node exits one iteration later, so that its last messages and replies are sent.
   std::optional<std::string> removal_message_;

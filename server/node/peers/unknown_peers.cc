@@ -56,9 +56,9 @@ bool WasAlwaysAlone(const MemberHistory& members) {
 
 std::string StrayRefusal(NodeId self, bool has_join_flag) {
   return absl::StrCat(
-      "node ", self, " grants no locks: it has formed a cluster of its own, but ",
+      "node ", self, " grants no locks: it was first started alone, but ",
       has_join_flag
-          ? "--join names another one. To join, start it with an empty data directory. To run "
+          ? "--join names a cluster. To join, start it with an empty data directory. To run "
             "alone, remove --join"
           : "another cluster of this name dials it as a member. If --join is missing, start it "
             "with --join and an empty data directory",

@@ -114,6 +114,10 @@ void Replication::OnSnapshotRead(const storage::SnapshotJobDone& done) {
 
 // ---- One loop iteration
 
+void Replication::FoundIfDue() {
+  if (peers_.FoundIfDue()) BeginParticipating();
+}
+
 void Replication::BeginTurn() {
   is_write_done_ = false;
   proposer_.BeginTurn(context_.wall_now);

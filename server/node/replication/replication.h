@@ -75,6 +75,8 @@ class Replication {
   void OnStop();
 
   // -- The loop iteration --
+  // Lets a single bootstrap member campaign when its founding delay is over.
+  void FoundIfDue();
   // Advances the cluster time and Raft's ticks.
   void BeginTurn();
   // Replaces the state if a snapshot from the leader is complete.

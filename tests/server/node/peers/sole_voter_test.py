@@ -267,6 +267,23 @@ class FirstNodeTest(unittest.TestCase):
             machines.ask("snapshot", "save", "backup")
             machines.ask("member", "remove", "1")
 
+    def test_on_a_network_it_forms_no_cluster_while_members_dial_it(self):
+        machines = self.machines
+        self.grow()
+        machines.nodes[0].await_log("neither --join nor --peers")
+        peer = machines.peers[0]
+        flags = f"--peer-listen=0.0.0.0:{peer.split(':')[1]}", f"--peer-advertise={peer}"
+        machines.stop(0)
+        (machines.folder / "log0").unlink()
+        self.lose_disk(*flags)
+        self.assert_stray("another cluster of this name dials it")
+        self.assertNotIn("serving as leader", machines.log(0))
+        self.assertNotIn("neither --join", machines.log(1))
+        for node in 1, 2:
+            machines.stop(node)
+        machines.restart(0, "--peers=", *flags)
+        machines.at(0, "lock", "job", "--", "true")
+
     def test_with_join_it_restarts_as_a_member_and_founds_nothing(self):
         machines = self.machines
         self.grow()
@@ -292,8 +309,8 @@ class FirstNodeTest(unittest.TestCase):
         machines = self.machines
         machines.stop(0)
         machines.start(0, self.join)
-        self.assert_stray("--join names another one")
-        self.assertIn("--join names another one", machines.check_config(0))
+        self.assert_stray("--join names a cluster")
+        self.assertIn("--join names a cluster", machines.check_config(0))
         machines.restart(0, "--peers=")
         machines.at(0, "lock", "job", "--", "true")
 
