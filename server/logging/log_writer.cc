@@ -9,6 +9,17 @@
 #include <utility>
 
 namespace lockd {
+namespace {
+
+// A full disk can cut a line, which would spoil the next one too. `written` has just been written.
+void RemovePartialLine(int fd, absl::string_view written) {
+  const auto partial = static_cast<off_t>(written.size() - (written.rfind('\n') + 1));
+  struct stat info {};
+  if (partial == 0 || fstat(fd, &info) != 0 || info.st_size != lseek(fd, 0, SEEK_CUR)) return;
+  if (ftruncate(fd, info.st_size - partial) == 0) lseek(fd, 0, SEEK_END);
+}
+
+}  // namespace
 
 bool IsDeletedFile(int fd) {
   struct stat info {};
@@ -82,6 +93,7 @@ void LogWriter::Run() {
 }
 
 bool LogWriter::WriteAll(absl::string_view text) const {
+  const absl::string_view all = text;
   while (!text.empty()) {
     const ssize_t written = write(fd_, text.data(), text.size());
     if (written >= 0) {
@@ -92,6 +104,7 @@ bool LogWriter::WriteAll(absl::string_view text) const {
       pollfd writable{.fd = fd_, .events = POLLOUT, .revents = 0};
       poll(&writable, 1, -1);
     } else if (errno != EINTR) {
+      RemovePartialLine(fd_, all.substr(0, all.size() - text.size()));
       return false;
     }
   }

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <array>
@@ -79,6 +80,27 @@ TEST_F(LogPipe, GoesOnWithoutAReader) {
     writer.Write("lost\n");
     EXPECT_TRUE(writer.Flush(std::chrono::minutes(1)));
   }
+}
+
+TEST(LogFile, AFailedWriteLeavesNoPartialLine) {
+  std::FILE* const file = std::tmpfile();
+  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
+  rlimit before{};
+  ASSERT_EQ(getrlimit(RLIMIT_FSIZE, &before), 0);
+  {
+    LogWriter writer(fileno(file), 10'000, [](uint64_t) { return "gap\n"; });
+    const rlimit small{.rlim_cur = 9, .rlim_max = before.rlim_max};
+    setrlimit(RLIMIT_FSIZE, &small);
+    writer.Write("first\nsecond\n");
+    (void)writer.Flush(std::chrono::minutes(1));
+    setrlimit(RLIMIT_FSIZE, &before);
+    writer.Write("third\n");
+  }
+  std::signal(SIGXFSZ, handler);
+  std::array<char, 100> content{};
+  EXPECT_GT(pread(fileno(file), content.data(), content.size() - 1, 0), 0);
+  EXPECT_STREQ(content.data(), "first\nthird\ngap\n");
+  (void)std::fclose(file);
 }
 
 }  // namespace
