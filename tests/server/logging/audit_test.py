@@ -69,9 +69,12 @@ class AuditTest(unittest.TestCase):
         cluster = SecureCluster(self, 1)
         for _ in range(130):
             cluster.lockctl("session", "end", "55")
+        for _ in range(20):
+            cluster.lockctl("member", "remove", "1")
         cluster.ask("settings", "set", "locks_max=99")
         self.audited(cluster, "change-settings")
         self.assertIn(len(cluster.audit("end-session")), range(100, 130))
+        self.assertLess(len(cluster.audit("change-members")), 20)
 
     def test_the_lines_of_lost_holds_are_limited_too(self) -> None:
         cluster = SecureCluster(self, 1)

@@ -18,6 +18,9 @@
 namespace lockd::node {
 namespace {
 
+constexpr absl::string_view kResultsOfChanges[] = {"done", "transferred", "revoked", "freed",
+                                                   "ended"};
+
 // Returns true for requests that clients repeat automatically, which would flood the logs.
 bool IsRoutine(Opcode opcode, const google::protobuf::Message& wire) {
   if (opcode == Opcode::kReadSnapshot) {
@@ -174,8 +177,7 @@ void Journal::Finish(const RequestRef& request, const Fields& result) {
   }
   if (!line.is_audited) return;
   const std::string& outcome = result.front().second;
-  const bool has_failed =
-      outcome == "refused" || outcome.starts_with("no_such_") || outcome.starts_with("not_");
+  const bool has_failed = std::ranges::count(kResultsOfChanges, outcome) == 0;
   const std::string principal = line.fields.front().second;
   if (!has_failed || failures_.Admits(context_.now, principal, &line.fields))
     Audit(kind, std::move(line.fields));
