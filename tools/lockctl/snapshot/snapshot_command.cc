@@ -19,6 +19,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
+#include "client/calls/call.h"
 #include "consensus/storage/data_directory.h"
 #include "consensus/storage/posix_file_system.h"
 #include "protocol/base/exit_status.h"
@@ -223,9 +224,19 @@ Attempt SaveFrom(const Arguments& arguments, const SnapshotCommand& save,
   return Download(arguments, std::move(attempt), **file, &held);
 }
 
+// A call to one node does not compare the clusters of the endpoints by itself.
+absl::Status CheckOneCluster(const Arguments& arguments) {
+  return Await<absl::Status>(arguments, [](Client& client, auto done) {
+    const auto& shared = internal::Internals::SharedOf(client);
+    shared->loop.Post([shared, done] { internal::WhenProbed(*shared, done); });
+  });
+}
+
 // One endpoint after the other.
 int RunAtAny(const Arguments& arguments, const char* failure,
              const std::function<Attempt(const std::string&)>& run) {
+  if (const absl::Status one = CheckOneCluster(arguments); absl::IsFailedPrecondition(one))
+    return Report(arguments, one);
   std::vector<std::string> problems;
   int exit_status = kExitUnavailable;
   for (const std::string& endpoint : arguments.client.endpoints) {

@@ -122,6 +122,12 @@ class SnapshotTest(LockctlTest):
         self.shell(f"{SAVE} ./- && {VERIFY} ./-")
         self.shell(f"{SAVE} - --endpoints {free_address(self)},$LOCKD_ENDPOINTS | {VERIFY} -")
 
+    def test_endpoints_of_two_clusters_are_refused(self):
+        endpoints = f"--endpoints {Cluster(self, 1).endpoints[0]},$LOCKD_ENDPOINTS"
+        for command in f"{SAVE} backups --keep 2", "lockctl snapshot take":
+            self.fails(f"{command} {endpoints}", 4, "clusters")
+        self.assertEqual(list(self.cluster.folder.glob("backups/*")), [])
+
     def test_a_backup_that_is_not_delivered_is_an_error(self):
         reader, writer = os.pipe()
         os.close(reader)
