@@ -167,7 +167,8 @@ void AddClientFlags(CLI::App& app, ClientOptions* options) {
   const auto take = [options](const std::string& lists) {
     const std::string list = absl::StrReplaceAll(lists, {{"\n", ","}});
     options->endpoints.clear();
-    if (!list.empty()) options->endpoints = EndpointsFrom(list);
+    if (list.find_first_not_of(", \t") != std::string::npos)
+      options->endpoints = EndpointsFrom(list);
     return "";
   };
   AddText(app, "--endpoints", "HOST:PORT,...",

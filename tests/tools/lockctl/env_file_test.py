@@ -38,6 +38,11 @@ class EnvFileTest(LockctlTest):
         for path in "", "missing", ".":
             self.start("--env-file", path, "list").exits(2).expect("cannot be read")
 
+    def test_a_flag_without_endpoints_leaves_those_of_the_file(self):
+        self.save("LOCKD_ENDPOINTS=NODE")
+        for unset in "", ",", " , ":
+            self.run_job("--endpoints", unset).exits(0)
+
     def test_the_job_inherits_the_variables(self):
         lines = ["KEY=#1", 'LIST=["a", "b"]', "http_proxy=$HOME", "LOCKD_CONNECT_TIMEOUT=10s"]
         self.save("\n".join(["LOCKD_ENDPOINTS=NODE", *lines]))
