@@ -107,7 +107,9 @@ std::string Report(const Config& config, const std::string& file, const LoadedSn
       config.cluster_name, " from ", file, ": the state of cluster ", old_cluster, " after entry ",
       backup.id.base.index, ", ", database.lock_count(), " held locks\n",
       DelayAdvice(database, delayed_until), "Restore the same file for each of the nodes ",
-      FormatPeers(config.peers), ", and start them all.\n");
+      FormatPeers(config.peers), ", and start them all.\n",
+      "Before that, let the longest TTL of your clients pass since the old cluster stopped: locks\n"
+      "that were granted after the backup may still be in use.\n");
 }
 
 std::string StartAdvice(const Config& config, bool has_policy, std::vector<std::string> command) {

@@ -70,6 +70,7 @@ TEST_F(RestoreTest, MakesADirectoryThatStartsWithTheState) {
   ASSERT_TRUE(report.ok()) << report.status();
   EXPECT_THAT(*report, HasSubstr("4 held locks"));
   EXPECT_THAT(*report, HasSubstr("1=a:1,2=b:1"));
+  EXPECT_THAT(*report, HasSubstr("granted after the backup may still be in use"));
   // The longest TTL, whatever else is due before.
   EXPECT_THAT(*report, HasSubstr("cannot be acquired for " +
                                  FormatDurationMs(ServerDurationMs(100'000)) + " after"));

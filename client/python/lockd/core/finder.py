@@ -333,7 +333,7 @@ class LeaderFinder:
     def _reject_foreign(self, dial: Link, detail: str, now: float) -> None:
         error = f"this node belongs to another cluster, but the client expects {self.cluster_id} ({detail})"
         if dial.endpoint not in self._endpoints:
-            error += "; it is a node's advertised address, so correct --client-advertise on the nodes"
+            error += "; it is a node's advertised address, so unless the cluster was restored, correct --client-advertise"
         elif self.is_searching:
             self._follow_at = min(self._follow_at, now + _FOLLOW_AFTER)
         if dial.endpoint not in self._warned:
