@@ -256,6 +256,9 @@ class CertificatesRun {
   [[nodiscard]] CertificateRequest RequestFor(const std::string& name) const {
     if (name != "node") return {.common_name = name};
     std::vector<std::string> hosts = options_.hosts;
+    for (const std::string& host : options_.hosts) {  // Clients before 0.7.0 keep a final dot.
+      if (host.ends_with('.')) hosts.push_back(host.substr(0, host.size() - 1));
+    }
     for (const char* const host : kLocalHosts) {
       if (std::find(hosts.begin(), hosts.end(), host) == hosts.end()) hosts.emplace_back(host);
     }

@@ -529,6 +529,11 @@ class CommandTest(unittest.TestCase):
     def read(self, name: str) -> x509.Certificate:
         return x509.load_pem_x509_certificate((self.folder / f"{name}.crt").read_bytes())
 
+    def test_a_host_with_a_final_dot_is_also_listed_without_it(self) -> None:
+        self.run_command("--renew=node", "--hosts=node-b.example.")
+        names = self.read("node").extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        self.assertLessEqual({"node-b.example.", "node-b.example"}, set(names.get_values_for_type(x509.DNSName)))
+
     def days(self, name: str) -> int:
         left = self.read(name).not_valid_after.replace(tzinfo=datetime.timezone.utc).timestamp() - time.time()
         return round(left / pki.DAY)
