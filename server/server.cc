@@ -269,6 +269,11 @@ net::NodeRunner::Callbacks Server::RunnerCallbacks() {
   callbacks.on_audit = [this](const node::Fields& line) { audit_->Write(line); };
   callbacks.on_measure = [this](MetricValues& metrics) {
     metrics.Set("audit_lines_dropped", audit_->lines_dropped());
+    if (runner_->identity() == nullptr) return;
+    // The runner has just set its own counts.
+    metrics.Set("tls_handshakes", metrics.Get("tls_handshakes") + api_metrics_.tls_handshakes);
+    metrics.Set("tls_resumptions", metrics.Get("tls_resumptions") + api_metrics_.tls_resumptions);
+    metrics.Set("tls_failures", metrics.Get("tls_failures") + api_metrics_.tls_failures);
   };
   return callbacks;
 }

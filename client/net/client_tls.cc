@@ -34,11 +34,15 @@ bool IsSpecialFile(const std::string& path) {
   return std::filesystem::is_other(path, ignored);
 }
 
+const std::string& KeyFileOf(const TlsOptions& tls) {
+  return tls.key.empty() ? tls.certificate : tls.key;
+}
+
 }  // namespace
 
 absl::StatusOr<std::shared_ptr<ClientTls>> ClientTls::Make(const ClientOptions& options) {
   const tls::TlsFiles files{.certificate = options.tls.certificate,
-                            .key = options.tls.key,
+                            .key = KeyFileOf(options.tls),
                             .authority = options.tls.authority};
   const std::string& token_file = options.tls.token_file;
   if (files.is_empty() && token_file.empty()) return nullptr;
@@ -64,7 +68,8 @@ absl::StatusOr<std::shared_ptr<ClientTls>> ClientTls::Make(const ClientOptions& 
 ClientTls::ClientTls(const ClientOptions& options, const tls::TlsTexts& texts,
                      const std::string& token)
     : sources_{MakeSource(options.tls.authority, "", {texts.authority}),
-               MakeSource(options.tls.certificate, options.tls.key, {texts.certificate, texts.key}),
+               MakeSource(options.tls.certificate, KeyFileOf(options.tls),
+                          {texts.certificate, texts.key}),
                MakeSource(options.tls.token_file, "", {token})} {
   for (const std::string& endpoint : options.endpoints) {
     const absl::StatusOr<HostPort> parsed = ParseHostPort(endpoint);

@@ -43,7 +43,8 @@ std::string FindWrongName(const TlsPeer& own, const NodeProfile& node) {
 
 // Finds what verification does not, such as a type of key that TLS 1.3 cannot use.
 bool CanConnectToItself(const std::shared_ptr<TlsContext>& context, const NodeProfile& node) {
-  const TlsRules rules{.wants_node = true, .cluster_name = node.cluster_name};
+  const TlsRules rules{
+      .wants_node = true, .uses_tickets = false, .cluster_name = node.cluster_name};
   const std::unique_ptr<TlsCodec> client = TlsCodec::Connect(context, rules);
   const std::unique_ptr<TlsCodec> server = TlsCodec::Accept(context, rules);
   constexpr int kRoundTripsMax = 3;  // including a HelloRetryRequest

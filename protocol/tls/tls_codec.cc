@@ -75,23 +75,25 @@ bool TlsCodec::SetUp() {
   SSL_set_app_data(connection_, this);
   SSL_set_msg_callback(connection_, OnMessage);
   SSL_set_msg_callback_arg(connection_, this);
-  // Links between nodes are few and never idle, so they keep their buffers.
-  if (rules_.wants_node) SSL_clear_mode(connection_, SSL_MODE_RELEASE_BUFFERS);
+  // Raft's links are few and never idle, so they keep their buffers.
+  if (!rules_.uses_tickets) SSL_clear_mode(connection_, SSL_MODE_RELEASE_BUFFERS);
   int verification = SSL_VERIFY_PEER;
   if (rules_.wants_node) verification |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
   SSL_set_verify(connection_, verification, OnCertificate);
   if (!is_client_) {
-    const absl::string_view port = rules_.wants_node ? "lockd peers" : "lockd clients";
+    // OpenSSL resumes a session only for the kind of connection that has issued its ticket.
+    const absl::string_view port = !rules_.uses_tickets ? "lockd peers"
+                                   : rules_.wants_node  ? "lockd relays"
+                                                        : "lockd clients";
     SSL_set_session_id_context(connection_, reinterpret_cast<const unsigned char*>(port.data()),
                                static_cast<unsigned>(port.size()));
-    // Nodes connect to each other rarely, so every such connection gets a full handshake.
-    SSL_set_num_tickets(connection_, rules_.wants_node ? 0 : 1);
+    SSL_set_num_tickets(connection_, rules_.uses_tickets ? 1 : 0);
     SSL_set_accept_state(connection_);
     return true;
   }
   SSL_set_connect_state(connection_);
   if (!rules_.hosts.empty()) SendServerName(connection_, rules_.hosts.front());
-  if (!rules_.wants_node) context_->OfferTicket(connection_, rules_.hosts);
+  if (rules_.uses_tickets) context_->OfferTicket(connection_, rules_.hosts);
   ClearErrors();
   return SSL_get_error(connection_, SSL_do_handshake(connection_)) == SSL_ERROR_WANT_READ;
 }
@@ -239,9 +241,14 @@ absl::Status TlsCodec::Handshake() {
 
 absl::Status TlsCodec::OnEstablished() {
   X509* const certificate = SSL_get0_peer_certificate(connection_);
-  // A resumed handshake skips certificate verification, so check the expiry here.
+  // A resumed handshake skips certificate verification, so check the expiry and the rules here.
   if (certificate != nullptr && HasExpired(certificate)) {
     return Fail(absl::UnauthenticatedError("has a certificate that has expired"));
+  }
+  if (rules_.wants_node && is_resumed()) {
+    refusal_ =
+        certificate == nullptr ? "presented no certificate" : ValidateCertificate(certificate);
+    if (!refusal_.empty()) return Fail(absl::UnauthenticatedError(refusal_));
   }
   peer_ = ReadPeer(certificate, context_->node_identities());
   if (context_->on_client() && peer_.has_certificate && !peer_.is_node()) {

@@ -37,9 +37,10 @@ namespace lockd::tls {
 
 // Which peers are accepted. A certificate that a peer presents must be signed by a trusted CA.
 struct TlsRules {
-  // If true, the peer must be a node, and TLS session tickets are not used. Both ends of a link
-  // between nodes set this.
+  // If true, the peer must be a node. Both ends of a connection between nodes set this.
   bool wants_node = false;
+  // Raft's links are few, so each gets a full handshake. Clients and relays come in crowds.
+  bool uses_tickets = true;
   // If the certificate names a cluster or a node, it must match these. `cluster_name` is checked
   // only if `wants_node` is true. A `node_id` of 0 matches any node.
   std::string cluster_name{};

@@ -50,9 +50,9 @@ absl::StatusOr<Key> ReadKey(const std::string& text, const std::string& file) {
 
 absl::Status UseCertificate(SSL_CTX* context, const TlsTexts& texts, const TlsFiles& files,
                             bool accepts_expiry) {
-  const absl::StatusOr<Certificates> read = ReadCertificates(texts.certificate);
+  absl::StatusOr<Certificates> read = ReadCertificates(texts.certificate);
   if (!read.ok()) return Invalid("certificate", files.certificate, read.status().message());
-  const Certificates& chain = *read;
+  Certificates& chain = *read;
   X509* const own = chain.front().get();
   if (!accepts_expiry && HasExpired(own)) {
     return Invalid("certificate", files.certificate, "has expired; replace it");
@@ -60,7 +60,13 @@ absl::Status UseCertificate(SSL_CTX* context, const TlsTexts& texts, const TlsFi
   if (SSL_CTX_use_certificate(context, own) != 1) {
     return Invalid("certificate", files.certificate, "OpenSSL refuses it: its key is too weak");
   }
-  for (size_t i = 1; i < chain.size(); ++i) SSL_CTX_add1_chain_cert(context, chain[i].get());
+  // The intermediate may stand only in the CA file. A root is not sent, because the peer must have it
+  // anyway, and parsing it is expensive.
+  if (chain.size() == 1) chain.push_back(TrustedIssuerOf(context, own));
+  for (size_t i = 1; i < chain.size(); ++i) {
+    X509* const link = chain[i].get();
+    if (link != nullptr && X509_self_signed(link, 0) != 1) SSL_CTX_add1_chain_cert(context, link);
+  }
   const absl::StatusOr<Key> key = ReadKey(texts.key, files.key);
   if (!key.ok()) return key.status();
   if (X509_check_private_key(own, key->get()) != 1 ||
@@ -200,8 +206,8 @@ TlsContext::TlsContext(SSL_CTX* context, NodeTrust trust)
   SSL_CTX_set_min_proto_version(context_, TLS1_3_VERSION);
   SSL_CTX_set_max_proto_version(context_, TLS1_3_VERSION);
   // Idle connections release their buffers. A read returns after each record without application
-  // data, so that the codec can count those records.
-  SSL_CTX_set_mode(context_, SSL_MODE_RELEASE_BUFFERS);
+  // data, so that the codec can count those records. UseCertificate builds the chain once.
+  SSL_CTX_set_mode(context_, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_clear_mode(context_, SSL_MODE_AUTO_RETRY);
   SSL_CTX_set_timeout(context_, kTicketSeconds);
   SSL_CTX_set_session_cache_mode(context_, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
@@ -213,6 +219,7 @@ TlsContext::~TlsContext() {
   const OpensslUse use;
   if (!use.ok()) return;
   SSL_SESSION_free(ticket_);
+  sk_X509_pop_free(ticket_chain_, X509_free);
   SSL_CTX_free(context_);
 }
 
@@ -228,6 +235,13 @@ bool TlsContext::IsRevoked(X509* certificate) const {
 int TlsContext::OnTicket(SSL* connection, SSL_SESSION* ticket) {
   auto* const self = static_cast<TlsContext*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(connection)));
   const MutexLock lock(&self->mutex_);
+  if (SSL_session_reused(connection) != 1) {
+    STACK_OF(X509)* const chain = X509_chain_up_ref(SSL_get0_verified_chain(connection));
+    sk_X509_pop_free(std::exchange(self->ticket_chain_, chain), X509_free);
+  }
+  // A resumed connection can end with a renewed ticket for a chain that has since been replaced.
+  X509* const node = sk_X509_value(self->ticket_chain_, 0);
+  if (node == nullptr || X509_cmp(node, SSL_SESSION_get0_peer(ticket)) != 0) return 0;
   SSL_SESSION_free(std::exchange(self->ticket_, SSL_SESSION_dup(ticket)));
   return 0;
 }
@@ -235,11 +249,12 @@ int TlsContext::OnTicket(SSL* connection, SSL_SESSION* ticket) {
 void TlsContext::OfferTicket(SSL* connection, const std::vector<std::string>& names) {
   const MutexLock lock(&mutex_);
   if (ticket_ == nullptr || SSL_SESSION_is_resumable(ticket_) != 1) return;
-  // A resumed handshake carries no certificate. If the ticket's certificate has expired, only a
+  // A resumed handshake carries no certificate. If a link of the ticket's chain has expired, only a
   // full handshake can fetch the node's new one.
-  X509* const node = SSL_SESSION_get0_peer(ticket_);
-  if (node == nullptr || HasExpired(node)) return;
-  if (!HasAnyName(node, names)) return;
+  const Certificates chain = Share(ticket_chain_);
+  const auto has_expired = [](const Certificate& link) { return HasExpired(link.get()); };
+  if (chain.empty() || std::any_of(chain.begin(), chain.end(), has_expired)) return;
+  if (!names.empty() && !HasAnyName(chain.front().get(), names)) return;
   const Ticket copy(SSL_SESSION_dup(ticket_));
   SSL_set_session(connection, copy.get());
 }

@@ -1,7 +1,7 @@
 // TlsContext: a program's certificate, private key and trusted CAs, read once from PEM files. All
 // connections of the program share one context. Only TLS 1.3 is supported.
 //
-// TLS session tickets make later handshakes cheap. A client stores the newest one here. A node
+// TLS session tickets make later handshakes cheap. A client or relay stores the newest one here. A node
 // encrypts its tickets with a key derived from its private key, so all nodes with the same key file
 // and CA file accept them. Any other node falls back to a full handshake.
 //
@@ -27,6 +27,7 @@ extern "C" {
 struct ssl_ctx_st;
 struct ssl_session_st;
 struct ssl_st;
+struct stack_st_X509;
 struct x509_st;
 }
 
@@ -97,8 +98,8 @@ class TlsContext {
   [[nodiscard]] const OnClient& on_client() const { return trust_.on_client; }
   // Returns true if the certificate is revoked, or is a trusted CA below a revoked one.
   [[nodiscard]] bool IsRevoked(x509_st* certificate) const;
-  // Makes a client connection offer the newest TLS session ticket, provided that the certificate of
-  // the node that issued it is still valid and matches one of `names`.
+  // Makes a client connection offer the newest TLS session ticket, provided that the chain of the
+  // node that issued it is still valid, and matches one of `names` if there are any.
   void OfferTicket(ssl_st* connection, const std::vector<std::string>& names)
       ABSL_LOCKS_EXCLUDED(mutex_);
 
@@ -111,6 +112,7 @@ class TlsContext {
   std::vector<x509_st*> revoked_authorities_;  // owned by `context_`; constant after Make
   Mutex mutex_;
   ssl_session_st* ticket_ ABSL_GUARDED_BY(mutex_) = nullptr;
+  stack_st_X509* ticket_chain_ ABSL_GUARDED_BY(mutex_) = nullptr;  // as it was verified
 };
 
 }  // namespace lockd::tls

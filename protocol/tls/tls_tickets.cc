@@ -69,7 +69,11 @@ Certificates IntermediatesIn(SSL_SESSION* ticket) {
 
 bool IsStillValid(SSL_SESSION* ticket, const TlsContext& context) {
   Certificates chain = IntermediatesIn(ticket);
-  if (X509* const client = SSL_SESSION_get0_peer(ticket)) chain.push_back(Share(client));
+  if (X509* const client = SSL_SESSION_get0_peer(ticket)) {
+    chain.insert(chain.begin(), Share(client));
+    Certificate root = TrustedIssuerOf(context.get(), chain.back().get());
+    if (root != nullptr) chain.push_back(std::move(root));
+  }
   return std::none_of(chain.begin(), chain.end(), [&context](const Certificate& link) {
     return HasExpired(link.get()) || context.IsRevoked(link.get());
   });
@@ -104,7 +108,9 @@ void IssueTickets(TlsContext* context, const TlsTexts& texts) {
 }
 
 Certificates IntermediatesOf(const SSL* connection) {
-  if (SSL_session_reused(connection) == 1) return IntermediatesIn(SSL_get0_session(connection));
+  if (SSL_session_reused(connection) == 1 && SSL_is_server(connection) == 1) {
+    return IntermediatesIn(SSL_get0_session(connection));
+  }
   Certificates intermediates = Share(SSL_get0_verified_chain(connection));
   for (Certificate& sent : Share(SSL_get_peer_cert_chain(connection))) {
     intermediates.push_back(std::move(sent));

@@ -1,8 +1,8 @@
 // The node's side of TLS session tickets.
 //
 // A resumed handshake verifies no certificate, and OpenSSL stores only the client's own certificate
-// in a ticket. Tickets therefore also carry the client's intermediates. If any of these has expired
-// or is revoked, the node ignores the ticket, and the client must do a full handshake.
+// in a ticket. Tickets therefore also carry the client's intermediates. If any of these, or their root,
+// has expired or is revoked, the node ignores the ticket, and the client must do a full handshake.
 //
 // Threading: any.
 #ifndef LOCKD_PROTOCOL_TLS_TLS_TICKETS_H_

@@ -3,8 +3,10 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509_vfy.h>
+#include <openssl/x509v3.h>
 
 #include <ctime>
+#include <utility>
 
 #include "absl/strings/match.h"
 #include "protocol/base/check.h"
@@ -100,6 +102,21 @@ absl::StatusOr<std::vector<Crl>> ReadCrls(const std::string& pem_or_der) {
     return absl::InvalidArgumentError("contains no revocation list (expected PEM or DER)");
   }
   return lists;
+}
+
+Certificate TrustedIssuerOf(SSL_CTX* context, X509* certificate) {
+  STACK_OF(X509)* const stack = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
+  Certificates all = Share(stack);
+  sk_X509_pop_free(stack, X509_free);
+  Certificate found;
+  for (Certificate& each : all) {
+    if (X509_check_issued(each.get(), certificate) != X509_V_OK) continue;
+    if (X509_cmp_current_time(X509_get0_notBefore(each.get())) > 0) continue;
+    if (found == nullptr || ValidityOf(each.get()).end > ValidityOf(found.get()).end) {
+      found = std::move(each);
+    }
+  }
+  return found;
 }
 
 Verification Verify(SSL_CTX* context, X509* certificate, const Certificates& intermediates,

@@ -53,6 +53,10 @@ using Certificates = std::vector<Certificate>;
 [[nodiscard]] absl::StatusOr<Certificates> ReadCertificates(const std::string& pem);
 [[nodiscard]] absl::StatusOr<std::vector<Crl>> ReadCrls(const std::string& pem_or_der);
 
+// Returns the CA of `context` that names itself as the issuer of `certificate`, or null. Of several,
+// it returns the one that stays valid longest. It checks no signature.
+[[nodiscard]] Certificate TrustedIssuerOf(SSL_CTX* context, X509* certificate);
+
 struct Verification {
   int error = X509_V_OK;
   Certificates chain{};  // from the certificate itself to the trusted CA; empty after an error

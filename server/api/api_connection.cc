@@ -88,7 +88,7 @@ ApiConnection::ApiConnection(asio::ip::tcp::socket socket, PortContext* port)
       links_(port->links),
       timer_(socket.get_executor()),
       idle_timer_(socket.get_executor()),
-      channel_(std::move(socket), options_.tls_context),
+      channel_(std::move(socket), options_.tls_context, options_.metrics),
       share_(&port->capacity, [this] { OnEvicted(); }),
       pass_(&port->admission, [this] { Wake(); }) {}
 

@@ -32,6 +32,9 @@ class ApiMetrics {
   std::atomic<uint64_t> connections = 0;
   std::atomic<uint64_t> buffer_bytes = 0;
   std::atomic<uint64_t> evictions = 0;
+  std::atomic<uint64_t> tls_handshakes = 0;
+  std::atomic<uint64_t> tls_resumptions = 0;
+  std::atomic<uint64_t> tls_failures = 0;
 
  private:
   mutable Mutex mutex_;

@@ -54,9 +54,10 @@ struct Channel::TimedSocket : std::enable_shared_from_this<TimedSocket> {
   SteadyClock::time_point armed_for = SteadyClock::time_point::max();
 };
 
-Channel::Channel(asio::ip::tcp::socket socket, CurrentTls current_tls)
+Channel::Channel(asio::ip::tcp::socket socket, CurrentTls current_tls, ApiMetrics* metrics)
     : timed_(std::make_shared<TimedSocket>(std::move(socket))),
       current_tls_(std::move(current_tls)),
+      metrics_(metrics),
       context_(current_tls_ ? current_tls_() : nullptr) {
   boost::system::error_code ignored;
   timed_->socket.non_blocking(true, ignored);
@@ -96,6 +97,11 @@ bool Channel::Decode(std::string* plaintext) {
   }
   const size_t size_before = plaintext->size();
   const bool is_understood = codec_->Feed(bytes, plaintext).ok();
+  if (metrics_ != nullptr && (codec_->is_established() || !is_understood)) {
+    ++(codec_->is_established() ? metrics_->tls_handshakes : metrics_->tls_failures);
+    if (codec_->is_established() && codec_->is_resumed()) ++metrics_->tls_resumptions;
+    metrics_ = nullptr;
+  }
   undecoded_bytes_ = plaintext->size() == size_before ? undecoded_bytes_ + bytes.size() : 0;
   return is_understood;
 }

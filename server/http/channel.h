@@ -15,6 +15,7 @@
 #include <string>
 
 #include "protocol/tls/tls_codec.h"
+#include "server/http/api_metrics.h"
 #include "server/node/credentials.h"
 
 namespace lockd::http {
@@ -24,7 +25,9 @@ using CurrentTls = std::function<std::shared_ptr<tls::TlsContext>()>;
 
 class Channel {
  public:
-  Channel(boost::asio::ip::tcp::socket socket, CurrentTls current_tls);
+  // If `metrics` is not null, it counts the TLS handshake.
+  Channel(boost::asio::ip::tcp::socket socket, CurrentTls current_tls,
+          ApiMetrics* metrics = nullptr);
 
   // Sets a deadline `timeout` from now. All following reads and writes share this deadline. After
   // a read has timed out, the caller can set a new deadline and write a last response.
@@ -69,6 +72,7 @@ class Channel {
 
   const std::shared_ptr<TimedSocket> timed_;  // shared only with the handler of its timer
   const CurrentTls current_tls_;
+  ApiMetrics* metrics_;                       // null once the handshake is counted
   std::shared_ptr<tls::TlsContext> context_;  // kept until the first bytes arrive
   std::shared_ptr<tls::TlsContext> verified_with_;
   std::unique_ptr<tls::TlsCodec> codec_;  // null for plain HTTP

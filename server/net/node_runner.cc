@@ -372,8 +372,11 @@ void NodeRunner::RefreshMetrics() {
   metrics.Set("process_cpu_us", ProcessCpuUs());
   metrics.Set("process_written_bytes", ProcessWrittenBytes());
   metrics.Set("client_connections", clients_->size());
+  if (identity_ != nullptr) MeasureTls(metrics);
   if (callbacks_.on_measure) callbacks_.on_measure(metrics);
-  if (identity_ == nullptr) return;
+}
+
+void NodeRunner::MeasureTls(MetricValues& metrics) {
   const Handshakes::Counts& clients = client_handshakes_->counts();
   const Handshakes::Counts& peers = peer_handshakes_->counts();
   metrics.Set("tls_handshakes", clients.completed + peers.completed);

@@ -123,6 +123,7 @@ class NodeRunner {
 
  private:
   void StartTls();
+  void MeasureTls(MetricValues& metrics);
   void ScheduleTurn();
   void BeginTurn();
   // Ends the turn, and makes its write if that is for the loop.

@@ -66,6 +66,7 @@ void PeerTransport::Dial(const node::PeerDial& dial) {
 tls::TlsRules PeerTransport::RulesFor(NodeId peer) const {
   if (handshakes_ == nullptr) return {};
   return {.wants_node = true,
+          .uses_tickets = false,
           .cluster_name = handshakes_->settings().node.cluster_name,
           .node_id = peer.value()};
 }

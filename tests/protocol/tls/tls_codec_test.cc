@@ -11,6 +11,7 @@
 #include <string>
 #include <utility>
 
+#include "protocol/tls/x509.h"
 #include "tests/support/test_certificates.h"
 
 namespace lockd::tls {
@@ -145,7 +146,7 @@ TEST_F(TlsCodecTest, ANodesCertificateMayBeForOneNodeAndOneCluster) {
                                                 .common_name = "node 3",
                                                 .uris = {"lockd:node:3", "lockd:cluster:blue"}}));
   const auto node = certificates_.Context(certificates_.Node());
-  const TlsRules any{.wants_node = true, .cluster_name = "blue"};
+  const TlsRules any{.wants_node = true, .uses_tickets = false, .cluster_name = "blue"};
   Connect(bound, node, any, {.wants_node = true, .cluster_name = "blue", .node_id = 3});
   EXPECT_EQ(server_.codec->peer().node_id(), 3u);
   Connect(bound, node, any, {.wants_node = true, .cluster_name = "blue", .node_id = 2});
@@ -217,6 +218,60 @@ TEST_F(TlsCodecTest, ATicketIsNotOfferedToANodeWithAnotherName) {
   Connect(client, certificates_.Context(shared));
   Connect(client, certificates_.Context(shared), {.hosts = {"node-b"}});
   EXPECT_THAT(client_.status.ToString(), HasSubstr("is not for node-b"));
+}
+
+TEST_F(TlsCodecTest, ARelayResumesButALinkOfRaftDoesNot) {
+  const auto follower = certificates_.Context(certificates_.Node());
+  const auto leader = certificates_.Context(certificates_.Node());
+  const TlsRules relay{.wants_node = true};
+  const TlsRules raft{.wants_node = true, .uses_tickets = false};
+  Connect(follower, leader, relay, relay);
+  for (const auto& [dialler, acceptor] : {std::pair(raft, raft), {relay, raft}, {raft, relay}}) {
+    Connect(follower, leader, dialler, acceptor);
+    EXPECT_TRUE(server_.codec->is_established());
+    EXPECT_FALSE(server_.codec->is_resumed());
+  }
+  Connect(follower, leader, relay, relay);
+  EXPECT_TRUE(server_.codec->is_resumed());
+  EXPECT_TRUE(server_.codec->peer().is_node());
+}
+
+TEST_F(TlsCodecTest, AClientsTicketOpensNoRelay) {
+  const auto client = certificates_.Context(certificates_.Make(ClientNamed("billing")));
+  const auto node = certificates_.Context(certificates_.Node());
+  Connect(client, node);
+  Connect(client, node, {}, {.wants_node = true});
+  EXPECT_THAT(server_.status.ToString(), HasSubstr("a client certificate (billing)"));
+}
+
+// A node can restart with the same key and other settings.
+TEST_F(TlsCodecTest, BothEndsOfAResumedRelayApplyTheirRules) {
+  const CertifiedKey blue = certificates_.Make(
+      {.kind = Kind::kNode, .common_name = "n", .uris = {"lockd:node", "lockd:cluster:blue"}});
+  const auto follower = certificates_.Context(blue);
+  const TlsRules same{.wants_node = true, .cluster_name = "blue"};
+  const TlsRules other{.wants_node = true, .cluster_name = "green"};
+  Connect(follower, certificates_.Context(blue), same, same);
+  Connect(follower, certificates_.Context(blue), same, other);
+  EXPECT_TRUE(server_.codec->is_resumed());
+  EXPECT_THAT(server_.status.ToString(), HasSubstr("but this cluster is green"));
+  Connect(follower, certificates_.Context(blue), other, same);
+  EXPECT_TRUE(client_.codec->is_resumed());
+  EXPECT_THAT(client_.status.ToString(), HasSubstr("but this cluster is green"));
+}
+
+TEST_F(TlsCodecTest, NeitherEndResumesAfterItsRootHasExpired) {
+  for (const bool is_of_client : {true, false}) {
+    const auto follower = certificates_.Context(certificates_.Node());
+    const auto leader = certificates_.Context(certificates_.Node());
+    const TlsRules relay{.wants_node = true};
+    Connect(follower, leader, relay, relay);
+    SSL_CTX* const context = (is_of_client ? follower : leader)->get();
+    const Certificate root = TrustedIssuerOf(context, SSL_CTX_get0_certificate(context));
+    X509_gmtime_adj(X509_getm_notAfter(root.get()), -60);
+    Connect(follower, leader, relay, relay);
+    EXPECT_THAT((is_of_client ? client_ : server_).status.ToString(), HasSubstr("has expired"));
+  }
 }
 
 TEST_F(TlsCodecTest, TellsAPlainServer) {
