@@ -13,6 +13,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "protocol/base/symbolic_links.h"
 #include "protocol/tls/tls_context.h"
 
 namespace lockd {
@@ -58,7 +59,8 @@ std::string CertificateFolder::PathOf(const std::string& file) const {
 }
 
 std::string CertificateFolder::TemporaryOf(const std::string& file) const {
-  return PathOf(absl::StrCat(".", file, ".tmp"));
+  const fs::path target = FollowLinks(PathOf(file));
+  return target.parent_path() / absl::StrCat(".", target.filename().string(), ".tmp");
 }
 
 bool CertificateFolder::Has(const std::string& file) const {
@@ -105,7 +107,8 @@ absl::Status CertificateFolder::Prepare(const std::string& file, const std::stri
 }
 
 absl::Status CertificateFolder::Publish(const std::string& file) const {
-  if (std::rename(TemporaryOf(file).c_str(), PathOf(file).c_str()) == 0) return absl::OkStatus();
+  if (std::rename(TemporaryOf(file).c_str(), FollowLinks(PathOf(file)).c_str()) == 0)
+    return absl::OkStatus();
   return Failed(PathOf(file), errno);
 }
 

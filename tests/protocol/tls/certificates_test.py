@@ -3,6 +3,7 @@ import datetime
 import http.client
 import json
 import os
+import re
 import signal
 import socket
 import ssl
@@ -80,6 +81,11 @@ class PkiCluster(SecureCluster):
 
     def connect(self, who, node: int = 0) -> RawConnection:
         return RawConnection(self.dial(who, node))
+
+    def sent_chain(self) -> bytes:
+        shown = subprocess.run(["openssl", "s_client", "-showcerts", "-connect", self.endpoints[0]], stdin=subprocess.DEVNULL,
+                               capture_output=True, timeout=TIMEOUT, check=False).stdout
+        return b"".join(re.findall(rb"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----\n", shown, re.DOTALL))
 
     def served(self) -> bytes:
         host, port = self.endpoints[0].split(":")
@@ -196,6 +202,27 @@ class RevocationTest(unittest.TestCase):
         lower = team.intermediate("lower")
         cluster.install("authority.crt", cluster.ca.pem + team.pem + lower.pem, "reloaded the CA")
         self.assertRaisesRegex(OSError, "REVOKED", cluster.connect, lower.client("bob"))
+
+    def test_a_resumed_relay_is_verified_like_a_new_one(self) -> None:
+        cluster = PkiCluster(self, 3, "--election-timeout-min=2s", "--election-timeout-max=3s")
+        team = cluster.ca.intermediate("team")
+        team.node("third").save(cluster.folder, "third")
+        cluster.stop(2)
+        cluster.start(2, "--certificate=third.crt", "--key=third.key")
+        cluster.leader()
+        for leader, follower in ((2, 0), (0, 2)):
+            cluster.ask("transfer-leadership", str(leader + 1))
+            cluster.leader()
+            relayed = []
+            for _ in range(2):
+                resumed = cluster.metric(follower, "tls_resumptions_total")
+                relayed.append(cluster.connect(cluster.ca.client("simple"), follower))
+                open_session(relayed[-1])
+            self.assertTrue(eventually(lambda: cluster.metric(follower, "tls_resumptions_total") > resumed))
+            cluster.install("authority.crl", cluster.ca.crl(cluster.ca.client("other")), "and closed 0")
+
+        cluster.install("authority.crl", cluster.ca.crl(team), "open connections again", nodes=[0])
+        self.assertEqual(cluster.log(0).count("closing the connection with node third"), 4)  # both links, and both relays
 
     def test_a_replaced_ca_closes_its_connections_and_a_ca_needs_no_list(self) -> None:
         cluster = PkiCluster(self, 1)
@@ -478,6 +505,20 @@ class OtherAuthoritiesTest(unittest.TestCase):
         cluster.ask("lock", "a", "--", "true")
         self.assertRaisesRegex(OSError, "UNKNOWN_CA", cluster.connect, root.intermediate("sister").client("admin"))
 
+    def test_a_node_sends_its_intermediates_but_no_root(self) -> None:
+        root = pki.Authority()
+        issuing = root.intermediate("issuing")
+        cluster = PkiCluster(self, 1, ca=issuing)
+        for chain, trusted in ((issuing.pem + root.pem, root.pem), (b"", root.pem + issuing.pem)):
+            cluster.stop(0)
+            pki.write(cluster.folder / "node.crt", cluster.node.pem + chain)
+            pki.write(cluster.folder / "authority.crt", trusted)
+            cluster.start(0)
+            cluster.leader()
+            self.assertEqual(cluster.sent_chain(), cluster.node.pem + issuing.pem)
+        plain = PkiCluster(self, 1)
+        self.assertEqual(plain.sent_chain(), plain.node.pem)
+
     def test_principals_and_node_identities(self) -> None:
         # As with step-ca, the root is trusted, and the intermediate signs the certificates and the list.
         ca = pki.Authority("Smallstep Root CA").intermediate("Smallstep Intermediate CA")
@@ -528,6 +569,14 @@ class CommandTest(unittest.TestCase):
 
     def read(self, name: str) -> x509.Certificate:
         return x509.load_pem_x509_certificate((self.folder / f"{name}.crt").read_bytes())
+
+    def test_a_linked_list_is_written_through_its_link(self) -> None:
+        link, target = self.folder / "authority.crl", Path(self.enterContext(tempfile.TemporaryDirectory())) / "list"
+        target.write_bytes(link.read_bytes())
+        link.unlink()
+        link.symlink_to(target)
+        self.run_command("--revoke=alice")
+        self.assertEqual((link.is_symlink(), len(x509.load_pem_x509_crl(target.read_bytes()))), (True, 1))
 
     def test_a_host_with_a_final_dot_is_also_listed_without_it(self) -> None:
         self.run_command("--renew=node", "--hosts=node-b.example.")
