@@ -145,6 +145,10 @@ void SessionLinks::OnConnected(Connection& connection) {
   owner_.Flush(now);
 }
 
+void SessionLinks::OnHandshake(Connection& connection) {
+  session_.OnHandshake(BootClock::Read(), connection.link());
+}
+
 void SessionLinks::OnBytes(Connection& connection, absl::string_view bytes) {
   was_answered_ = true;
   const LinkId link = connection.link();

@@ -65,6 +65,7 @@ class SessionLinks final : public Connection::Listener {
   };
 
   void OnConnected(Connection& connection) override;
+  void OnHandshake(Connection& connection) override;
   void OnBytes(Connection& connection, absl::string_view bytes) override;
   void OnClosed(Connection& connection) override;
 

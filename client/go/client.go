@@ -215,6 +215,11 @@ func (c *Client) maintainLink() {
 
 // connect performs a dial of the finder in the background.
 func (c *Client) connect(ctx context.Context, d dial) {
+	d.onHandshake = func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return ctx.Err() == nil && c.finder.onHandshake(d, c.session != nil && c.session.holds > 0)
+	}
 	go func() {
 		l, err := c.dialer.dial(ctx, d)
 		c.mu.Lock()

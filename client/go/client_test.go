@@ -27,6 +27,9 @@ func TestModes(t *testing.T) {
 		t.Errorf("tokens %d and %d, floor %d", first.Token(), second.Token(), second.FenceFloor())
 	}
 	expect(t, errorOf(client.TryLock(background, "rw")), ErrBusy)
+	if err := errorOf(client.TryLock(background, "rw")); !strings.Contains(err.Error(), "held or delayed") {
+		t.Error("the error blames a holder:", err)
+	}
 	expect(t, errorOf(client.TryLock(background, "rw", Update)), ErrBusy)
 
 	hold(t, client, "pool", Permits(2, 3))

@@ -55,6 +55,8 @@ type dial struct {
 	slot      string
 	limit     time.Duration
 	kept      *link // If it is set, the dial is a poll on this connection.
+	// onHandshake reports the node's part of the TLS handshake. It returns whether the limit starts over.
+	onHandshake func() bool
 }
 
 // dial connects to a node. Its certificate must have the host of the address. If only the cluster
@@ -63,11 +65,21 @@ func (d *dialer) dial(ctx context.Context, to dial) (*link, error) {
 	if to.kept != nil {
 		return poll(to.kept, to.limit)
 	}
-	ctx, cancel := context.WithTimeout(ctx, to.limit)
+	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l, err := d.dialAs(ctx, to, hostOf(to.address))
+	timer := time.AfterFunc(to.limit, cancel)
+	defer timer.Stop()
+	onHandshake := func() {
+		if to.onHandshake != nil && to.onHandshake() {
+			timer.Reset(clamp(to.limit, dialTimeout, never))
+		}
+	}
+	l, err := d.dialAs(limited, to, hostOf(to.address), onHandshake)
 	if host := d.otherHost(to.address, err); host != "" {
-		return d.dialAs(ctx, to, host)
+		l, err = d.dialAs(limited, to, host, onHandshake)
+	}
+	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
+		err = context.DeadlineExceeded
 	}
 	return l, err
 }
@@ -105,14 +117,14 @@ func (d *dialer) connect(ctx context.Context, to dial) (socket net.Conn, err err
 }
 
 // dialAs connects to a node whose certificate has this host.
-func (d *dialer) dialAs(ctx context.Context, to dial, host string) (*link, error) {
+func (d *dialer) dialAs(ctx context.Context, to dial, host string, onHandshake func()) (*link, error) {
 	used := identity{d.ca.choose(to.address), d.certificate.choose(to.address), d.token.choose(to.address)}
 	socket, err := d.connect(ctx, to)
 	if err != nil {
 		return nil, err
 	}
 	l, done := &link{address: to.address, identity: used, socket: socket, stream: socket}, make(chan error, 1)
-	go func() { done <- d.greet(l, to, host) }()
+	go func() { done <- d.greet(l, to, host, onHandshake) }()
 	select {
 	case err = <-done:
 	case <-ctx.Done():
@@ -126,7 +138,7 @@ func (d *dialer) dialAs(ctx context.Context, to dial, host string) (*link, error
 }
 
 // greet performs the TLS handshake and exchanges the hellos.
-func (d *dialer) greet(l *link, to dial, host string) error {
+func (d *dialer) greet(l *link, to dial, host string, onHandshake func()) error {
 	if config := l.identity.tlsConfig(d.config.TLS, host); config != nil {
 		secure := tls.Client(l.socket, config)
 		if err := secure.Handshake(); errors.As(err, new(tls.RecordHeaderError)) {
@@ -137,6 +149,7 @@ func (d *dialer) greet(l *link, to dial, host string) error {
 			return blame(l.identity.ca, l.address, err)
 		}
 		l.stream = secure
+		onHandshake()
 	}
 	hello := &pb.ClientHello{Magic: magic, VersionMin: 1, VersionMax: 1, ClusterId: to.clusterID,
 		Features: featureMarks | featureDenials | featureRelay | featurePoll, ClientName: []byte("lockd-go")}

@@ -50,6 +50,7 @@ type finder struct {
 	cancel   context.CancelFunc
 	hint     string            // until it is dialed
 	dials    map[string]string // the address in each slot that is taken
+	awaited  map[string]string // those of them to which a second dial would not help
 	failures map[string]error  // by address
 	probed   []*link
 	kept     map[uint64]*link // by node
@@ -140,7 +141,7 @@ func (f *finder) stop() {
 	f.preferred, f.awaitsPreferred, f.onlyHintsUntil = "", false, 0
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.hint, f.probed = "", nil
-	f.dials, f.failures = map[string]string{}, map[string]error{}
+	f.dials, f.awaited, f.failures = map[string]string{}, map[string]string{}, map[string]error{}
 	f.startedAt, f.roundAt, f.probeEndsAt = never, never, never
 }
 
@@ -178,10 +179,21 @@ func (f *finder) takeBack(l *link, now time.Duration) {
 	}
 }
 
+// onHandshake reports whether to await a dial whose node has begun to answer. Behind a balancer, a
+// holder must get past a node that freezes in the middle of a handshake.
+func (f *finder) onHandshake(d dial, hasHolds bool) bool {
+	if f.dials[d.slot] != d.address || (hasHolds && !f.isOwn(d.address)) {
+		return false
+	}
+	f.awaited[d.slot] = d.address
+	return true
+}
+
 // onResult returns the link of a dial if the client should use it.
 func (f *finder) onResult(d dial, l *link, err error, now time.Duration) *link {
 	if d.kept == nil {
 		delete(f.dials, d.slot)
+		delete(f.awaited, d.slot)
 	} else if node := d.kept.hello.NodeId; f.kept[node] != d.kept { // A newer link has replaced it.
 		return nil
 	} else if err != nil {
@@ -278,6 +290,9 @@ func (f *finder) dialNext(addresses []string, shortSlot string, now time.Duratio
 
 // dial takes one of the two long slots, or else the short one. It returns false if none is free.
 func (f *finder) dial(address, shortSlot string, now time.Duration) bool {
+	if hasAddress(f.awaited, address) {
+		return true
+	}
 	for _, slot := range []string{"first", "second", shortSlot} {
 		limit := dialTimeout
 		if slot == shortSlot {
@@ -289,7 +304,7 @@ func (f *finder) dial(address, shortSlot string, now time.Duration) bool {
 		if f.dials[slot] == "" {
 			f.dials[slot] = address
 			f.turns[address]++
-			f.connect(f.ctx, dial{address, f.clusterID, f.turns[address], slot, limit + 3*f.roundTrip, nil})
+			f.connect(f.ctx, dial{address: address, clusterID: f.clusterID, turn: f.turns[address], slot: slot, limit: limit + 3*f.roundTrip})
 			return true
 		}
 	}
@@ -298,20 +313,36 @@ func (f *finder) dial(address, shortSlot string, now time.Duration) bool {
 
 // keep makes the link the only one to its node. The next round polls it.
 func (f *finder) keep(l *link, now time.Duration) {
-	node, until, owners := l.hello.NodeId, never, 0
+	node, until := l.hello.NodeId, never
 	f.closeKept(node)
-	for _, address := range f.members {
-		if address == l.address {
-			owners++
-		}
-	}
-	if owners != 1 { // It may be a balancer's address, and lead to another node next time.
+	if !f.isOwn(l.address) {
 		until = now + clamp((now-f.startedAt)/2, round, restMax)
 	}
 	f.kept[node], f.rests[l.address] = l, rest{node, until}
 	if twice := 2 * len(f.kept); len(f.members) > 0 && twice > 3 && twice > len(f.members) && twice > len(f.endpoints) {
 		f.onlyHintsUntil = now + restMax // One node of a majority hears of any leader.
 	}
+}
+
+// isOwn reports whether the address is that of one member. Any other may be a balancer's, and lead to
+// another node next time.
+func (f *finder) isOwn(address string) bool {
+	owners := 0
+	for _, member := range f.members {
+		if member == address {
+			owners++
+		}
+	}
+	return owners == 1
+}
+
+func hasAddress(slots map[string]string, address string) bool {
+	for _, each := range slots {
+		if each == address {
+			return true
+		}
+	}
+	return false
 }
 
 func (f *finder) closeKept(node uint64) {
@@ -323,7 +354,7 @@ func (f *finder) closeKept(node uint64) {
 }
 
 func (f *finder) isResting(address string, now time.Duration) bool {
-	return now < f.rests[address].until && f.kept[f.rests[address].node] != nil
+	return (now < f.rests[address].until && f.kept[f.rests[address].node] != nil) || hasAddress(f.awaited, address)
 }
 
 func (f *finder) poll(l *link) {
@@ -337,10 +368,7 @@ func (f *finder) poll(l *link) {
 // more handshake.
 func (f *finder) tryLeaderFirst(relay *link, now time.Duration) bool {
 	if f.isDirect && relay.leader != f.preferred && relay.leader != relay.address {
-		isOpen := f.kept[relay.hello.Leader.NodeId] != nil
-		for _, address := range f.dials {
-			isOpen = isOpen || address == relay.leader
-		}
+		isOpen := f.kept[relay.hello.Leader.NodeId] != nil || hasAddress(f.dials, relay.leader)
 		f.preferred, f.awaitsPreferred = relay.leader, isOpen || f.dial(relay.leader, "learned", now)
 		f.roundAt = now + round + f.backoff + 3*f.roundTrip
 	}
@@ -416,6 +444,9 @@ func (f *finder) evaluate(l *link, now time.Duration) *link {
 		}
 		return nil
 	} else if l.isLeader() || (f.isSearching() && l.leader != "" && l.hello.Features&featureRelay != 0) {
+		if l.leader == f.preferred && hasAddress(f.dials, l.leader) {
+			f.movePause = movePauseMax // The leader is slow, and an early move would add to its load.
+		}
 		f.moveAt = now + f.jitter(f.movePause)
 		f.isDirect = l.isLeader() && addressOf(l.hello.Leader) == l.address
 		f.stop()

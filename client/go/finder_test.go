@@ -289,6 +289,19 @@ func TestDirectClientGivesTheLeaderOneRoundBeforeItTakesARelay(t *testing.T) {
 	}
 }
 
+func TestSlowLeaderIsSparedAnEarlyMove(t *testing.T) {
+	n := loseLeader(t, "a:1", polled("b:1", "b:1", "c:1"))
+	n.find(t, time.Second)
+	n.reach = polled("b:1")
+	move := func() *link {
+		n.moveToLeader(n.now)
+		return nil
+	}
+	if n.run(14*time.Second, move) != nil || n.run(17*time.Second, move) == nil {
+		t.Error("the client has not moved between 15 and 30 s, after dials to", n.dialed)
+	}
+}
+
 func TestKeptLinkRepeatsRequestsAndIsReplacedAfterADenial(t *testing.T) {
 	t.Parallel()
 	for _, attached := range []proto.Message{&pb.AttachSessionReply{}, refusal(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED)} {

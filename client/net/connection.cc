@@ -148,9 +148,11 @@ void Connection::ReadWhenReadable() {
 void Connection::Receive(absl::string_view bytes) {
   if (codec_ == nullptr) return Deliver(bytes);
   std::string plaintext;
+  const bool was_established = codec_->is_established();
   const absl::Status status = codec_->Feed(bytes, &plaintext);
   Transmit(codec_->TakeOutput());
-  if (!plaintext.empty()) {
+  if (!was_established && codec_->is_established()) listener_->OnHandshake(*this);
+  if (!plaintext.empty() && listener_ != nullptr) {
     has_plaintext_ = true;
     Deliver(plaintext);
   }

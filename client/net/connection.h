@@ -53,6 +53,8 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
   class Listener {
    public:
     virtual void OnConnected(Connection& connection) = 0;
+    // The node has answered the first message of the TLS handshake.
+    virtual void OnHandshake(Connection& /*connection*/) {}
     virtual void OnBytes(Connection& connection, absl::string_view bytes) = 0;
     // Could not connect, closed by the other side, or broken. Once, and the last call.
     virtual void OnClosed(Connection& connection) = 0;

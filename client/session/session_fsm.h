@@ -105,6 +105,10 @@ class SessionFsm {
   // Returns the hello, which the driver must send on this link.
   [[nodiscard]] std::string OnConnected(LocalTime now, LinkId link,
                                         const LinkIdentity& identity = {});
+  // Records that the node has sent a part of the TLS handshake. It causes no action.
+  void OnHandshake(LocalTime now, LinkId link) {
+    link_.finder().OnHandshake(now, link, operations_.stake().has_holds);
+  }
   // Instead of Begin and OnConnected: the link is a connection that was parked at `address`.
   void OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address,
                       const LinkIdentity& identity = {}) {

@@ -17,11 +17,11 @@ inline constexpr char kEnvEndpoints[] = "LOCKD_ENDPOINTS";
 inline constexpr char kEnvAuthority[] = "LOCKD_AUTHORITY";
 // File with the client's certificate (PEM), for mTLS.
 inline constexpr char kEnvCertificate[] = "LOCKD_CERTIFICATE";
-// File with the private key (PEM) of the client's certificate.
+// File with the private key (PEM) of the client's certificate; by default the certificate's file.
 inline constexpr char kEnvKey[] = "LOCKD_KEY";
 // File with the client's access token.
 inline constexpr char kEnvTokenFile[] = "LOCKD_TOKEN_FILE";
-// Trace id that identifies the client's requests in the nodes' logs.
+// Trace id that identifies the client's requests in the nodes' logs. Only C++ and lockctl read it.
 inline constexpr char kEnvTraceId[] = "LOCKD_TRACE_ID";
 
 // ---- Set by `lockctl lock`, `once` and `elect` for their command

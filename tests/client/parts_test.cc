@@ -114,7 +114,7 @@ TEST(SessionTimeouts, FollowsFromTheSessionsTimes) {
     EXPECT_EQ(patience.silence_ns, row.silence_ms * kMs);
     EXPECT_EQ(patience.silence_ns_max, row.silence_ms_max * kMs);
     EXPECT_EQ(patience.answer_ns, row.answer_ms * kMs);
-    EXPECT_EQ(patience.connect_ns_max, 2'000 * kMs);
+    EXPECT_EQ(patience.connect_ns_max, 5'000 * kMs);
   }
 }
 

@@ -11,6 +11,10 @@ add_library(clock_shim SHARED clock_shim.cc)
 set_target_properties(clock_shim PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
 target_link_libraries(clock_shim PRIVATE lockd_options lockd_warnings ${CMAKE_DL_LIBS})
 
+add_library(handshake_shim SHARED ../bench/failover/handshake_shim.cc)
+set_target_properties(handshake_shim PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
+target_link_libraries(handshake_shim PRIVATE lockd_options lockd_warnings ${CMAKE_DL_LIBS})
+
 add_test(NAME conformance/clients WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
   COMMAND ./run.py --partial lockctl
     "cpp='$<TARGET_FILE:conformance_cpp_blocking>'"

@@ -63,6 +63,8 @@ def generated_cases(folder: Path, other_ca: bytes, token: str) -> list[Case]:
 
     return [
         Case("the files of lockd certificates", files),
+        Case("a certificate and its key in one file, without a key option",
+             {"AUTHORITY": ca, "CERTIFICATE": (folder / "billing-1.crt").read_bytes() + (folder / "billing-1.key").read_bytes()}),
         Case("the current CA and the next one", files | {"AUTHORITY": ca + other_ca}),
         Case("the previous CA and the current one", files | {"AUTHORITY": other_ca + ca}),
         Case("the file of lockctl policy token", with_token((folder / "billing-cron.token").read_bytes())),

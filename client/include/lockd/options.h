@@ -72,7 +72,7 @@ struct ClientOptions {
   std::string client_name{};  // for the servers' logs, at most 64 bytes
   // How long a node may take from the dial to its first reply, plus three round trips. The client
   // does not wait for that: after 250 ms it also dials the next node.
-  std::chrono::milliseconds connect_timeout{2'000};
+  std::chrono::milliseconds connect_timeout{5'000};
   // Pause before the next dial. It doubles with each failure, with jitter.
   std::chrono::milliseconds backoff_min{20};
   std::chrono::milliseconds backoff_max{1'000};

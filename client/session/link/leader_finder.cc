@@ -14,6 +14,7 @@ namespace {
 
 constexpr int64_t kRoundMs = 250;
 constexpr size_t kLongDialsMax = 2;
+constexpr int64_t kShortDialMsMax = 2'000;
 constexpr int64_t kPollTimeoutMs = kLeaderPollMs + 1'000;
 constexpr int64_t kRestMsMax = 10'000;
 constexpr int64_t kApproachMsMin = 1'000;
@@ -160,7 +161,7 @@ void LeaderFinder::StartRound(LocalTime now) {
   // A hint's head start grows, so that a near relay that does not work cannot hide a distant leader.
   round_at_ = AddMs(now, kRoundMs + (is_hint_alone ? backoff_ms_ : 0));
   const size_t kept = CountOf(Slot::kKept);
-  awaits_preferred_ = is_hint_alone && is_direct_ && kept > 0;
+  awaits_preferred_ = is_hint_alone && !direct_address_.empty() && kept > 0;
   if (awaits_preferred_) {
     preferred_ = hint_;
     round_at_ += 3 * round_trip_ns_;
@@ -169,9 +170,9 @@ void LeaderFinder::StartRound(LocalTime now) {
     if (dial.is_kept() && dial.deadline == kNeverLocal && !awaits_preferred_) Poll(now, dial);
   }
   // One node of a majority hears of any leader.
-  const bool has_enough = has_head_start ? kept > 0
-                                         : !members_.empty() && 2 * kept > members_.size() &&
-                                               now < AddMs(kept_at_, kRestMsMax);
+  const bool has_majority =
+      !members_.empty() && 2 * kept > members_.size() && now < AddMs(kept_at_, kRestMsMax);
+  const bool has_enough = (has_head_start ? kept > 0 : has_majority) || IsPatient(now);
   const auto dial_next = [&](const std::vector<std::string>& list, size_t& next, Slot slot) {
     for (size_t left = has_enough ? 0 : list.size(); left > 0; --left, ++next) {
       const std::string& address = list[next % list.size()];
@@ -210,11 +211,13 @@ void LeaderFinder::StartClock(LocalTime now, OpenDial& dial) const {
 }
 
 int64_t LeaderFinder::LimitMs(const OpenDial& dial) const {
-  const int64_t limit_ms = std::min(options_.connect_timeout_ms, kDurationMsMax);
-  if (dial.slot == Slot::kLong || (dial.connected_at && IsOfOneMember(dial.address)))
-    return limit_ms;
+  if (dial.slot == Slot::kLong || dial.is_awaited) return ConnectTimeoutMs();
   const int64_t searched_ms = (dial.began_at - search_began_at_) / kNanosPerMilli;
-  return std::min(limit_ms, std::max(kRoundMs, searched_ms / 4));
+  return std::min(ConnectTimeoutMs(), std::clamp(searched_ms / 4, kRoundMs, kShortDialMsMax));
+}
+
+int64_t LeaderFinder::ConnectTimeoutMs() const {
+  return std::min(options_.connect_timeout_ms, kDurationMsMax);
 }
 
 int64_t LeaderFinder::JitteredNs(int64_t ms) {
@@ -251,6 +254,8 @@ std::string LeaderFinder::OnConnected(LocalTime now, LinkId link, const LinkIden
   if (dial == nullptr || dial->connected_at) return hello;
   dial->connected_at = now;
   dial->identity = identity;
+  // A member that has accepted a connection is busy or frozen.
+  dial->is_awaited = IsOfOneMember(dial->address);
   // A new client has measured no round trip yet, so the connect serves as one.
   const int64_t connect_ns = std::min(now - dial->began_at, kRoundTripNsMax);
   if (dial->deadline != kNeverLocal) {
@@ -260,6 +265,14 @@ std::string LeaderFinder::OnConnected(LocalTime now, LinkId link, const LinkIden
   RequestEncoder().Hello(hello, options_.greeting, cluster_id_.value(), identity.access_token,
                          /*wants_relay=*/!options_.any_node);
   return hello;
+}
+
+// Behind a balancer, a holder must get past a node that freezes in the middle of a handshake.
+void LeaderFinder::OnHandshake(LocalTime now, LinkId link, bool has_holds) {
+  OpenDial* const dial = Find(link);
+  if (dial == nullptr || dial->is_kept() || (has_holds && !dial->is_awaited)) return;
+  dial->is_awaited = true;
+  dial->deadline = std::max(dial->deadline, AddMs(now, ConnectTimeoutMs()));
 }
 
 std::optional<LeaderFinder::Found> LeaderFinder::OnBytes(LocalTime now, LinkId link,
@@ -295,8 +308,13 @@ std::optional<LeaderFinder::Found> LeaderFinder::OnHello(LocalTime now, OpenDial
     dial.hello_ns = now - *dial.connected_at;
   }
   const bool is_usable = IsUsable(now, hello);
-  if (is_usable && !PrefersLeader(dial, hello)) {
-    is_direct_ = hello.own_address == dial.address;
+  if (is_usable && !PrefersLeader(now, dial, hello)) {
+    direct_address_ = hello.own_address == dial.address ? dial.address : "";
+    if (hello.leader_address == preferred_ && IsConnectedTo(preferred_)) {
+      // The leader is slow, and an early move would add to its load.
+      approached_ = preferred_;
+      approach_ms_ = kApproachMsMax;
+    }
     Found found{.link = link,
                 .address = std::move(dial.address),
                 .hello = std::move(hello),
@@ -337,10 +355,27 @@ std::optional<LeaderFinder::Found> LeaderFinder::OnHello(LocalTime now, OpenDial
 }
 
 // A relay and the later move to the leader cost two handshakes, and take as long as one dial.
-bool LeaderFinder::PrefersLeader(const OpenDial& dial, const NodeHello& hello) const {
+bool LeaderFinder::PrefersLeader(LocalTime now, const OpenDial& dial,
+                                 const NodeHello& hello) const {
   const std::string& leader = hello.leader_address;
-  return is_direct_ && hello.offers_poll && IsAddress(leader) && leader != dial.address &&
-         (leader != preferred_ || awaits_preferred_);
+  return !direct_address_.empty() && hello.offers_poll && IsAddress(leader) &&
+         leader != dial.address &&
+         (leader != preferred_ || awaits_preferred_ || IsPatient(now, leader));
+}
+
+// After the leader has failed, another member that accepts a connection is probably busy with the
+// other clients, and not frozen. Further dials would only add to the work of the nodes.
+bool LeaderFinder::IsPatient(LocalTime now, absl::string_view address) const {
+  if (direct_address_.empty() || now >= search_began_at_ + patience_ns_) return false;
+  return std::ranges::any_of(dials_, [&](const OpenDial& dial) {
+    return dial.connected_at && dial.address != direct_address_ && IsOfOneMember(dial.address) &&
+           (address.empty() || (dial.address == address && !dial.is_kept()));
+  });
+}
+
+bool LeaderFinder::IsConnectedTo(const std::string& address) const {
+  return std::ranges::any_of(
+      dials_, [&](const OpenDial& dial) { return dial.connected_at && dial.address == address; });
 }
 
 bool LeaderFinder::IsUsable(LocalTime now, const NodeHello& hello) const {
@@ -387,7 +422,9 @@ bool LeaderFinder::Choose(LinkId link, absl::string_view address) {
   const std::vector<std::string>& all = options_.endpoints;
   if (const auto endpoint = std::find(all.begin(), all.end(), address); endpoint != all.end()) {
     found_endpoint_ = *endpoint;
+    // The next search starts at any other endpoint, so that a crowd spreads over the nodes.
     next_endpoint_ = static_cast<size_t>(endpoint - all.begin()) + 1;
+    if (all.size() > 2) next_endpoint_ += random_.Below(all.size() - 1);
   }
   Forget(link);
   Stop();
@@ -414,13 +451,12 @@ void LeaderFinder::Poll(LocalTime now, OpenDial& dial) {
   actions_.poll.push_back(dial.link);
 }
 
-// A member that has accepted a connection is busy or frozen, and a second handshake would not help.
 bool LeaderFinder::Rests(LocalTime now, const std::string& address) const {
   const auto answer = answers_.find(address);
   const bool has_answered = answer != answers_.end() && now < answer->second.rests_until;
   return std::any_of(dials_.begin(), dials_.end(), [&](const OpenDial& dial) {
     return dial.is_kept() ? has_answered && dial.node == answer->second.node
-                          : dial.connected_at && dial.address == address && IsOfOneMember(address);
+                          : dial.is_awaited && dial.address == address;
   });
 }
 

@@ -80,6 +80,8 @@ class LeaderFinder {
   void TakeBack(LocalTime now, Found used);
   // Records that the node that was found has served a request, which resets the backoff.
   void OnServed() { backoff_ms_ = 0; }
+  // For this long, a search that follows a direct link waits for a member that accepts its dial.
+  void set_patience_ns(int64_t ns) { patience_ns_ = ns; }
   // Dials the leader now and then, while the caller uses a relay.
   void Approach(LocalTime now, const std::string& leader);
   void Stop();  // closes all dials
@@ -96,6 +98,8 @@ class LeaderFinder {
   [[nodiscard]] std::string Begin(LocalTime now, LinkId link, absl::string_view leader);
   // Returns the hello to send.
   [[nodiscard]] std::string OnConnected(LocalTime now, LinkId link, const LinkIdentity& identity);
+  // Records that the node has sent a part of the TLS handshake.
+  void OnHandshake(LocalTime now, LinkId link, bool has_holds);
   [[nodiscard]] std::optional<Found> OnBytes(LocalTime now, LinkId link, absl::string_view bytes);
   void OnClosed(LocalTime now, LinkId link, absl::string_view why, Permanence permanence);
   // Ends the search with this link, which leads to `address`. Returns false if it is not a dial.
@@ -124,6 +128,7 @@ class LeaderFinder {
     LocalTime began_at{};
     LocalTime deadline = kNeverLocal;  // kNeverLocal while it is put off, or kept without a poll
     std::optional<LocalTime> connected_at{};
+    bool is_awaited = false;  // A second dial to its address would not help.
     LinkIdentity identity{};
     FrameDecoder decoder{kHelloFrameBytesMax};
     // From the first hello:
@@ -147,10 +152,15 @@ class LeaderFinder {
   void StartClock(LocalTime now, OpenDial& dial) const;
   // Returns the time from the dial to the hello, without the round trips.
   [[nodiscard]] int64_t LimitMs(const OpenDial& dial) const;
+  [[nodiscard]] int64_t ConnectTimeoutMs() const;
   [[nodiscard]] bool IsPutOff() const;
   [[nodiscard]] std::optional<Found> OnHello(LocalTime now, OpenDial& dial, NodeHello hello);
   // Returns true if the leader that this follower names should get its chance before the relay.
-  [[nodiscard]] bool PrefersLeader(const OpenDial& dial, const NodeHello& hello) const;
+  [[nodiscard]] bool PrefersLeader(LocalTime now, const OpenDial& dial,
+                                   const NodeHello& hello) const;
+  // Returns true if the search just waits for a member, or for the one at `address`.
+  [[nodiscard]] bool IsPatient(LocalTime now, absl::string_view address = {}) const;
+  [[nodiscard]] bool IsConnectedTo(const std::string& address) const;
   // Closes an older link to the same node, which invalidates `dial`.
   void Keep(LocalTime now, OpenDial& dial);
   void Poll(LocalTime now, OpenDial& dial);
@@ -174,6 +184,7 @@ class LeaderFinder {
   EndpointErrors& errors_;
   ClusterId cluster_id_;
   int64_t round_trip_ns_ = 0;
+  int64_t patience_ns_ = 0;
 
   Mode mode_ = Mode::kIdle;
   std::vector<std::string> members_;
@@ -190,7 +201,7 @@ class LeaderFinder {
   bool has_head_start_ = false;    // the next round dials only one address
   int64_t backoff_ms_ = 0;         // zero until the first failure since a node has served
   std::string hint_;               // until it is dialled
-  bool is_direct_ = false;         // the last search has ended at the leader's own address
+  std::string direct_address_;     // if the last search has ended at the leader's own address
   std::string preferred_;          // the last leader that has had a round of its own in this search
   bool awaits_preferred_ = false;  // that round is not over
   std::string approached_;         // the leader's address

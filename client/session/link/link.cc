@@ -58,11 +58,16 @@ void Link::OnTime(LocalTime now, const Stake& stake) {
     give_ups_ = std::min(give_ups_ + 1, kGiveUpsMax);
     silent_leader_ = leader_;
     Retry(now);
+    finder_.set_patience_ns(0);  // Other nodes may be silent too.
   }
   finder_.OnTime(now);
   if (state_ == State::kSearching) return;
-  if (now >= keep_alive_at_) SendKeepAlive(now);
-  if (now >= PingAt(stake)) SendPing(now);
+  const bool renews = now >= keep_alive_at_;
+  if (renews) SendKeepAlive(now);
+  // If both are equally frequent, they share a write, and both sides wake up less often.
+  const bool pings_too =
+      renews && is_attached() && timeouts_.grace_ping_ns >= timeouts_.keep_alive_ns;
+  if (pings_too || now >= PingAt(stake)) SendPing(now);
   if (stake.needs_feature_level && is_attached() && members_request_id_ == 0) AskForMembers(now);
 }
 
@@ -252,6 +257,7 @@ void Link::Drop() {
 void Link::Retry(LocalTime now, std::string hint, int64_t at_least_ms) {
   if (hint == server_address_) hint.clear();
   Disconnect();
+  finder_.set_patience_ns(timeouts_.patience_ns);
   finder_.OnFailure(now, hint, at_least_ms);
 }
 

@@ -20,6 +20,10 @@ constexpr int64_t kLimitRetryMs = 500;
 void Link::OnReason(const FrameView& frame) {
   pb::Reason reason;
   if (!Parse(frame, &reason)) return;
+  // A full node refuses a connection in place of its first request, so the acquire was not executed.
+  const bool is_first_refused = reason.code() == pb::ERROR_CODE_RESOURCE_EXHAUSTED &&
+                                !controls_.empty() && controls_.front().has_acquire;
+  if (is_first_refused) open_kind_ = OpenKind::kPlain;
   context_.endpoint_errors.Note(server_address_, reason.message(),
                                 PermanenceOf(reason, awaits_standby_hello_));
 }

@@ -43,6 +43,9 @@ struct SessionTimeouts {
   // How long a single reply may take, even if other frames arrive.
   int64_t answer_ns;
 
+  // How long a search waits for a busy member after the leader has closed the link or resigned.
+  int64_t patience_ns;
+
   // The limit from the dial of a standby to its hello.
   int64_t connect_ns_max;
 

@@ -535,6 +535,12 @@ class CoreTest(unittest.TestCase):
             self.run_for(0.4)
             self.assertEqual([host for host, opcode, _ in self.requests if opcode == wire.ATTACH], [chosen])
             self.assertEqual((self.dialed().count("a"), list(self.links.values())), (0, [chosen]))
+        # A slow leader is spared an early move.
+        self.hello_times["b"] = 0.1
+        self.run_for(14)
+        self.assertEqual(list(self.links.values()), ["a"])
+        self.run_for(17)
+        self.assertEqual(list(self.links.values()), ["b"])
 
     # ---- Finding the leader
 

@@ -40,7 +40,7 @@ TEST(SessionLink, ADialThatIsPutOffHasAllItsTimeAndGoesToTheLeaderFoundMeanwhile
   EXPECT_EQ(harness.fsm().finder().Begin(harness.now(), link, "node-z:1"), "node-z:1");
   harness.Advance(249);
   EXPECT_EQ(harness.links().size(), 1u);
-  harness.Advance(1'750);
+  harness.Advance(4'750);
   EXPECT_EQ(harness.dialed()->link, link);
   harness.Advance(1);
   EXPECT_NE(harness.dialed()->link, link) << "given up as any other";

@@ -77,7 +77,7 @@ public final class JavaAdapter {
       builder.ttl(millis(fields[3])).timeout(millis(fields[4])).grace(millis(options(fields, 9).get("grace")));
     }
     if (!fields[6].equals("-")) {
-      builder.tls(Path.of(fields[5]), Path.of(fields[6]), Path.of(fields[7]));
+      builder.tls(Path.of(fields[5]), Path.of(fields[6]), Path.of(fields[fields[7].equals("-") ? 6 : 7]));
     } else if (!fields[5].equals("-")) {
       builder.tls(Path.of(fields[5]));
     }

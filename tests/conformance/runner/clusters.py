@@ -135,15 +135,22 @@ class TunnelledNode(Cluster):
         super().__init__(scope, 1, f"--client-advertise={nodes.free_address(scope)}")
 
 
-class BalancedNode(TunnelledNode):
-    """The same with TLS, and behind HAProxy in TCP mode."""
+class TunnelledTlsNode(TunnelledNode):
+    """The same with TLS."""
 
     has_tls = True
 
     def __init__(self, scope: unittest.TestCase) -> None:
-        api_ports.enable()
         super().__init__(scope)
         self._http_tls = self.tls("admin")
+
+
+class BalancedNode(TunnelledTlsNode):
+    """The same behind HAProxy in TCP mode."""
+
+    def __init__(self, scope: unittest.TestCase) -> None:
+        api_ports.enable()
+        super().__init__(scope)
         self._address = nodes.free_address(scope)
         api_ports.reserve(scope, self._address)
         TcpBalancer(scope, self._address, api_ports.address_of(self._address), self.endpoints,

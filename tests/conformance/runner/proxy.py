@@ -43,6 +43,9 @@ class Proxy:
         """With TLS, this works only for HTTP clients."""
         self._call("hide")
 
+    def pause(self, chunk: int, seconds: float) -> None:
+        self._call("pause", (), chunk, seconds)
+
     def restore(self) -> None:
         self._call("restore")
 
@@ -64,7 +67,7 @@ class Proxy:
         for port_of in (str, api_ports.address_of) if self._has_api else (str,):
             if method == "hide" and port_of is str and api_ports.http_proxy:
                 continue  # The nodes use this port, and TLS conceals their hello.
-            arguments = [[port_of(target) for target in targets], *more] if targets else []
+            arguments = [[port_of(target) for target in targets], *more] if targets else more
             with _mutex:
                 server = _server()
                 assert server.stdin and server.stdout

@@ -52,6 +52,7 @@ class Forwarder:
         self._is_cut = False
         self._passes_nodes = False
         self._drops = False
+        self._pause = (0, 0.0)
         self._connections: set[socket.socket] = set()
         self._listener = socket.create_server(_split(address))
         self.address = "%s:%d" % self._listener.getsockname()
@@ -74,6 +75,10 @@ class Forwarder:
     def hide(self, drops: bool = False) -> None:
         """Cuts the connections of clients, but not those of other nodes."""
         self._set_fault(is_cut=True, drops=drops, passes_nodes=True)
+
+    def pause(self, chunk: int, seconds: float) -> None:
+        """Holds back the client's chunk with this index on each new connection. With TLS, chunk 1 ends the handshake."""
+        self._pause = chunk, seconds
 
     def restore(self) -> None:
         """Delivers the data that was held back, and resumes forwarding."""
@@ -134,6 +139,7 @@ class Forwarder:
 
     def _forward(self, client: socket.socket, is_node: bool) -> None:
         has_lost_data = False
+        paused, seconds = self._pause
 
         def is_cut() -> bool:
             return self._is_cut and not (is_node and self._passes_nodes)
@@ -147,7 +153,9 @@ class Forwarder:
                 return client in self._connections
 
         def passing(source: socket.socket) -> Stream:
-            for data in _receive(source, self._round_trip / 2):
+            for index, data in enumerate(_receive(source, self._round_trip / 2)):
+                if seconds and index == paused and source is client:
+                    time.sleep(seconds)
                 if not await_passage() or not data:
                     return
                 if not has_lost_data:

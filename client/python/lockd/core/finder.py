@@ -157,6 +157,11 @@ class LeaderFinder:
         self._errors[dial.endpoint], self._failures[dial.endpoint] = error, kind
         self.back_off(now)
 
+    def on_handshake(self, dial: Link, now: float, has_holds: bool) -> None:
+        """Behind a balancer, a holder must get past a node that freezes in the middle of a handshake."""
+        if not dial.is_awaited and (self._is_own(dial.endpoint) or not has_holds):
+            dial.is_awaited, dial.ends_at = True, max(dial.ends_at, now + _DIAL_TIMEOUT)
+
     def on_message(self, dial: Link, opcode: int, message: Any, now: float) -> None:
         if dial.kept_node and opcode not in (wire.HELLO, wire.REASON):  # left over from its earlier use
             return
@@ -219,6 +224,8 @@ class LeaderFinder:
 
     def _dial(self, address: Endpoint, short_slot: str, now: float) -> bool:
         """Returns False if no slot is free. During the probe, each endpoint has its own slots."""
+        if self._is_awaited(address):
+            return True
         taken = {dial.slot for dial in self.dials.values() if self.cluster_id or dial.endpoint == address}
         slot = next((each for each in (*_LONG_SLOTS, short_slot) if each not in taken), None)
         if slot is None:
@@ -244,18 +251,24 @@ class LeaderFinder:
         was_kept, link.kept_node, link.slot, link.hello = link.kept_node, node, "", None
         if was_kept:
             return
-        # Any address but a member's own may be a balancer's, and lead to another node next time.
         rest = min(max((now - self._started_at) / 2, _ROUND), _REST_MAX)
-        self._rests[link.endpoint] = node, NEVER if self._members.count(link.endpoint) == 1 else now + rest
+        self._rests[link.endpoint] = node, NEVER if self._is_own(link.endpoint) else now + rest
         if self._members and 2 * len(self._kept_nodes()) > max(len(self._members), len(self._endpoints), 3):
             self._only_hints_until = now + _REST_MAX  # One node of a majority hears of any leader.
+
+    def _is_own(self, address: Endpoint) -> bool:
+        """Any address but a member's own may be a balancer's, and lead to another node next time."""
+        return self._members.count(address) == 1
+
+    def _is_awaited(self, address: Endpoint) -> bool:
+        return any(dial.is_awaited and dial.slot and dial.endpoint == address for dial in self.dials.values())
 
     def _kept_nodes(self) -> set[int]:
         return {dial.kept_node for dial in self.dials.values() if dial.kept_node}
 
     def _is_resting(self, address: Endpoint, now: float) -> bool:
         node, until = self._rests.get(address, (0, now))
-        return now < until and node in self._kept_nodes()
+        return (now < until and node in self._kept_nodes()) or self._is_awaited(address)
 
     def _poll(self, link: Link, now: float) -> None:
         link.ends_at = now + _POLL_TIMEOUT + link.round_trip
@@ -322,6 +335,8 @@ class LeaderFinder:
             if not dial.is_relay or (may_relay and dial.hello.features & dial.relay_feature):
                 del self.dials[dial.id]
                 self._is_direct = not dial.is_relay and leader == dial.endpoint
+                if dial.is_relay and leader == self._preferred and any(each.endpoint == leader for each in self.dials.values()):
+                    self._move_pause = _MOVE_PAUSE_MAX  # The leader is slow, and an early move would add to its load.
                 self._move_at = now + self._jitter(self._move_pause)
                 self.stop()
                 return dial

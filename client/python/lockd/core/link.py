@@ -36,6 +36,7 @@ class Link:
         self.is_relay = False  # The node forwards requests to the leader.
         self.dialed_at = self.heard_at = now
         self.slot, self.ends_at = "", NEVER  # while the finder waits for the hello
+        self.is_awaited = False  # The node has begun to answer, and a second dial to its address would not help.
         self.hello: Any = None
         self.kept_node = 0  # the node's id, if a search has kept the connection to poll it
         self.identity = LinkIdentity()

@@ -90,7 +90,7 @@ class FinderWorld {
     }
     if (does != Does::kLackLeader) {
       hello.mutable_leader()->set_node_id(2);
-      hello.mutable_leader()->set_client_address("leader");
+      hello.mutable_leader()->set_client_address(leader_address);
     }
     std::string bytes;
     AppendFrame(bytes, {.opcode = Opcode::kHello, .flags = kFlagReply}, hello);
@@ -103,6 +103,7 @@ class FinderWorld {
 
  public:
   LocalTime now{1'000'000'000};
+  std::string leader_address = "leader";
   EndpointErrors errors;
   LeaderFinder finder;
   std::optional<LeaderFinder::Found> found;
@@ -179,7 +180,7 @@ TEST(LeaderFinder, DialsLessOftenInALongOutage) {
   world.Run(10'000, All(Does::kNothing));
   world.dialled.clear();
   world.Run(20'000, All(Does::kNothing));
-  EXPECT_EQ(world.dialled.size(), 40u);  // four for each connect timeout
+  EXPECT_EQ(world.dialled.size(), 28u);  // two for each connect timeout, and one a second
   EXPECT_EQ(world.errors.ToString(), std::string("a: ") + kNoAnswer);
 }
 
@@ -227,13 +228,13 @@ TEST(LeaderFinder, AFollowerThatCannotRelayGivesAHint) {
   EXPECT_THAT(world.dialled, testing::ElementsAre("old", "leader"));
 }
 
-TEST(LeaderFinder, BeginsAfterTheEndpointThatWasUsedLast) {
+TEST(LeaderFinder, BeginsAtAnotherEndpointThanWasUsedLast) {
   FinderWorld world({"a", "b", "c"});
   world.finder.OnFailure(world.now, "c");
   ASSERT_TRUE(world.Run(5, All(Does::kLead)));
   world.finder.OnFailure(world.now);
   ASSERT_TRUE(world.Run(50, All(Does::kLead)));
-  EXPECT_THAT(world.dialled, testing::ElementsAre("c", "a"));
+  EXPECT_THAT(world.dialled, testing::ElementsAre("c", testing::Ne("c")));
 }
 
 TEST(LeaderFinder, RemembersAHintUntilTheMembersAreKnown) {
@@ -275,9 +276,20 @@ TEST(LeaderFinder, BeginsOneHandshakeWithEachBusyMember) {
   FinderWorld world({"a", "b", "c"});
   world.finder.OnMembers({"a", "b", "c"});
   world.finder.Start(world.now);
-  world.Run(2'000, All(Does::kAccept));
+  world.Run(5'000, All(Does::kAccept));
   EXPECT_THAT(world.dialled, testing::ElementsAre("a", "b", "c"));
   EXPECT_TRUE(world.Run(10, All(Does::kLead)));
+}
+
+TEST(LeaderFinder, OnlyAHolderDoublesAHandshakeThatABalancerHasBegun) {
+  for (const bool has_holds : {false, true}) {
+    FinderWorld world({"balancer"});
+    world.finder.Start(world.now);
+    world.Run(100, All(Does::kAccept));
+    world.finder.OnHandshake(world.now, world.open.begin()->first, has_holds);
+    EXPECT_EQ(world.Run(4'990, All(Does::kLead)), has_holds);
+    EXPECT_TRUE(has_holds || world.Run(20, All(Does::kLead)));
+  }
 }
 
 TEST(LeaderFinder, DialsAgainIfAKeptLinkFallsSilent) {
@@ -314,18 +326,44 @@ TEST(LeaderFinder, AssumesNoMajorityWithoutTheMemberList) {
   }));
 }
 
+TEST(LeaderFinder, APatientClientWaitsForABusyFollowerAndThenForABusyLeader) {
+  for (const Does follower : {Does::kAccept, Does::kRelay}) {
+    FinderWorld world({"old", "a"});
+    world.finder.OnMembers({"old", "a", "leader"});
+    world.leader_address = "old";
+    world.finder.Start(world.now);
+    ASSERT_TRUE(world.Run(5, All(Does::kLead)));
+    world.leader_address = "leader";
+    world.polled = Does::kRelay;
+    world.dialled.clear();
+    world.finder.set_patience_ns(2'000 * kNanosPerMilli);
+    world.finder.OnFailure(world.now);
+    const auto network = ByAddress({{"a", {follower, 1, 1}}, {"leader", {Does::kAccept}}});
+    EXPECT_FALSE(world.Run(1'990, network));
+    EXPECT_EQ(world.dialled.size(), follower == Does::kRelay ? 2 : 1);
+    EXPECT_EQ(world.Run(300, network), follower == Does::kRelay);
+    EXPECT_EQ(world.CountOf("leader"), 1);
+  }
+}
+
 TEST(LeaderFinder, ADirectClientTriesTheLeaderOnceBeforeItTakesARelay) {
-  for (const Does leader : {Does::kLead, Does::kNothing, Does::kRefuse}) {
+  for (const Does leader : {Does::kLead, Does::kAccept, Does::kNothing, Does::kRefuse}) {
     FinderWorld world({"leader", "a"});
     world.finder.Start(world.now);
     ASSERT_TRUE(world.Run(5, All(Does::kLead)));
     world.polled = Does::kRelay;
     world.finder.OnFailure(world.now);
     ASSERT_TRUE(
-        world.Run(300, ByAddress({{"a", {Does::kRelay, 1, 1}}, {"leader", {leader, 100, 2}}})));
+        world.Run(300, ByAddress({{"a", {Does::kRelay, 1, 1}},
+                                  {"leader", {leader, 100, 2, leader == Does::kAccept ? 1 : 0}}})));
     EXPECT_EQ(world.found->address, leader == Does::kLead ? "leader" : "a");
     EXPECT_EQ(world.CountOf("a"), 1);
     EXPECT_TRUE(world.open.empty());
+    if (leader == Does::kLead) continue;
+    // Only a slow leader is spared an early move.
+    world.finder.Approach(world.now, "leader");
+    EXPECT_EQ(world.Run(14'999, All(Does::kLead)), leader != Does::kAccept);
+    EXPECT_TRUE(leader != Does::kAccept || world.Run(15'005, All(Does::kLead)));
   }
 }
 

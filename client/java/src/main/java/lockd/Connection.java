@@ -1,8 +1,10 @@
 package lockd;
 
 import java.io.ByteArrayOutputStream;
+import java.io.FilterInputStream;
 import java.io.FilterOutputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.OutputStream;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -31,6 +33,9 @@ final class Connection {
   private static final int DIRECT_BYTES_MAX = 2048; // fits into the smallest send buffer, even with TLS
   private static final int DNS_NAME = 2; // a type of subject alternative name
 
+  /** How far a dial is. A JVM with little CPU time can spend seconds on preparing its first handshake. */
+  enum Stage { PREPARING, WAITING, ANSWERED }
+
   private final ByteArrayOutputStream unsent = new ByteArrayOutputStream();
   private final ReentrantLock writeMutex = new ReentrantLock();
   private volatile Consumer<Exception> onFailure;
@@ -39,6 +44,7 @@ final class Connection {
   private volatile boolean isClosed;
   private volatile Socket socket;
   private volatile Thread writer;
+  volatile Stage stage = Stage.WAITING;
   /** Set once the TCP connection exists. */
   volatile Credentials.Choice credentials;
   /** The link that uses the connection now. The engine's monitor guards it. */
@@ -48,6 +54,7 @@ final class Connection {
   void start(Link dial, Settings settings, long clusterId, Consumer<List<Frame>> onFrames,
       Consumer<Exception> onFailure) {
     this.onFailure = onFailure;
+    stage = Stage.PREPARING;
     Threads.NEW.execute(() -> {
       try {
         Credentials.Choice choice = settings.credentials().choose(dial.refusals);
@@ -138,6 +145,7 @@ final class Connection {
   /** A handshake verifies one host, so each further host that the certificate may have takes another connection. */
   private Socket open(LeaderFinder.Address address, List<String> hosts, Credentials.Choice choice)
       throws IOException, GeneralSecurityException {
+    if (!address.endpoint.isIpAddress()) stage = Stage.WAITING;
     List<InetAddress> ips = address.inTurn(new ArrayList<>(address.resolver.resolve()));
     SSLException first = null;
     for (String host : hosts) {
@@ -161,7 +169,9 @@ final class Connection {
       if (isClosed) break;
       try {
         socket.setTcpNoDelay(true);
+        stage = Stage.WAITING;
         socket.connect(new InetSocketAddress(address, port)); // The finder closes a dial that takes too long.
+        stage = Stage.PREPARING;
         return;
       } catch (IOException e) {
         socket.close();
@@ -208,6 +218,19 @@ final class Connection {
   private final class NodeSocket extends Socket {
     NodeSocket() {
       super(Proxy.NO_PROXY);
+    }
+
+    @Override
+    public InputStream getInputStream() throws IOException {
+      return new FilterInputStream(super.getInputStream()) {
+        @Override
+        public int read(byte[] bytes, int offset, int length) throws IOException {
+          if (stage == Stage.PREPARING) stage = Stage.WAITING;
+          int count = in.read(bytes, offset, length);
+          if (stage == Stage.WAITING) stage = Stage.ANSWERED;
+          return count;
+        }
+      };
     }
 
     @Override

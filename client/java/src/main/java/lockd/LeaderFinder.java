@@ -10,6 +10,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -68,6 +69,7 @@ final class LeaderFinder {
   final List<Link> dials = new ArrayList<>();
 
   private final Consumer<Link> connect;
+  private final BooleanSupplier hasHolds;
   private final List<Address> endpoints = new ArrayList<>(); // In both lists, the first address is dialed next.
   private final List<Address> learned = new ArrayList<>();
   private Address leader; // as a node has last named it
@@ -87,8 +89,9 @@ final class LeaderFinder {
   private boolean hasWarned;
 
   /** {@code connect} starts a dial, which ends in {@link #onReply} or {@link #onFailure}. */
-  LeaderFinder(List<Endpoint> configured, Consumer<Link> connect) {
+  LeaderFinder(List<Endpoint> configured, Consumer<Link> connect, BooleanSupplier hasHolds) {
     this.connect = connect;
+    this.hasHolds = hasHolds;
     for (Endpoint endpoint : configured) endpoints.add(new Address(endpoint));
     Collections.rotate(endpoints, ThreadLocalRandom.current().nextInt());
   }
@@ -288,6 +291,7 @@ final class LeaderFinder {
 
   /** Returns false if no slot is free. During the probe, each endpoint has its own slots. */
   private boolean dial(Address address, Slot shortSlot, long now) {
+    if (isAwaited(address)) return true;
     for (Slot slot : List.of(Slot.FIRST, Slot.SECOND, shortSlot)) {
       if (dials.stream().anyMatch(dial -> dial.slot == slot && (clusterId != 0 || dial.address == address))) continue;
       long limit = slot == shortSlot ? Math.min(Math.max((now - startedAt) / 4, ROUND), DIAL_TIMEOUT) : DIAL_TIMEOUT;
@@ -314,18 +318,38 @@ final class LeaderFinder {
     if (link.keptNode != 0) return;
     link.slot = null;
     link.keptNode = link.address.node = node;
-    // Any address but a member's own may be a balancer's, and lead to another node next time.
-    boolean isOwn = Collections.frequency(members, link.address) == 1;
-    link.address.restsUntil = isOwn ? NEVER : now + Math.min(Math.max((now - startedAt) / 2, ROUND), REST_MAX);
+    long rest = Math.min(Math.max((now - startedAt) / 2, ROUND), REST_MAX);
+    link.address.restsUntil = isOwn(link.address) ? NEVER : now + rest;
     // One node of a majority hears of any leader.
     long kept = dials.stream().filter(dial -> dial.keptNode != 0).count();
     int nodes = Math.max(Math.max(members.size(), endpoints.size()), 3);
     if (!members.isEmpty() && 2 * kept > nodes) onlyHintsUntil = now + REST_MAX;
   }
 
+  /** Any address but a member's own may be a balancer's, and lead to another node next time. */
+  private boolean isOwn(Address address) {
+    return Collections.frequency(members, address) == 1;
+  }
+
   private boolean isResting(Address address, long now) {
-    return address.node != 0 && now < address.restsUntil
-        && dials.stream().anyMatch(dial -> dial.keptNode == address.node);
+    return isAwaited(address) || (address.node != 0 && now < address.restsUntil
+        && dials.stream().anyMatch(dial -> dial.keptNode == address.node));
+  }
+
+  private boolean isAwaited(Address address) {
+    return dials.stream().anyMatch(dial -> dial.address == address && dial.slot != null
+        && (dial.isAwaited || dial.connection.stage == Connection.Stage.PREPARING));
+  }
+
+  /** Behind a balancer, a holder must get past a node that freezes in the middle of a handshake. */
+  private void prolong(Link dial, long now) {
+    Connection.Stage stage = dial.connection.stage;
+    if (stage == Connection.Stage.PREPARING) {
+      dial.endsAt = Math.max(dial.endsAt, Math.min(now + ROUND, dial.dialedAt + 2 * DIAL_TIMEOUT));
+    } else if (stage == Connection.Stage.ANSWERED && (isOwn(dial.address) || !hasHolds.getAsBoolean())) {
+      dial.isAwaited = true;
+      dial.endsAt = Math.max(dial.endsAt, now + DIAL_TIMEOUT);
+    }
   }
 
   private static void poll(Link link, long now) {
@@ -347,6 +371,7 @@ final class LeaderFinder {
 
   private void endOverdueDials(long now) {
     for (Link dial : List.copyOf(dials)) {
+      if (dial.slot != null && !dial.isAwaited) prolong(dial, now);
       if (now < dial.endsAt) continue;
       close(dial);
       // An earlier error explains more.
@@ -410,6 +435,9 @@ final class LeaderFinder {
       if (dial.hello.isLeader() || (isSearching() && dial.hello.offers(Frame.FEATURE_RELAY) && hint != null)) {
         isDirect = dial.hello.isLeader() && hint == dial.address;
         dials.remove(dial);
+        if (!dial.hello.isLeader() && hint == preferred && dials.stream().anyMatch(it -> it.address == hint)) {
+          movePause = MOVE_PAUSE_MAX; // The leader is slow, and an early move would add to its load.
+        }
         moveAt = now + jitter(movePause);
         stop();
         return dial;

@@ -20,6 +20,7 @@ final class Link {
   final int refusals; // of the address, when the dial began
   LeaderFinder.Slot slot;
   long endsAt; // of the dial, unless the hello has arrived
+  boolean isAwaited; // The node has begun to answer, and a second dial to its address would not help.
   Reply.Hello hello;
   long keptNode; // the node's id, if a search has kept the connection to poll it
   long heardAt;

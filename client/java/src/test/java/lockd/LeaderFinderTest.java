@@ -40,11 +40,12 @@ public class LeaderFinderTest {
     long helloMs = 1;
     long now;
     int openMax;
+    boolean hasHolds;
 
     Network(Function<String, Reply.Hello> reach, String... hosts) {
       this.reach = reach;
       finder = new LeaderFinder(Stream.of(hosts).map(Endpoint::parse).toList(),
-          dial -> dialed.add(dial.address.endpoint.host()));
+          dial -> dialed.add(dial.address.endpoint.host()), () -> hasHolds);
     }
 
     /** Calls {@code step} every millisecond. Returns the first link that is found in time, or null. */
@@ -123,6 +124,38 @@ public class LeaderFinderTest {
     assertNull(network.run(8000, network.finder::search));
     assertTrue(network.dialed.toString(), network.dialed.size() >= 5 && network.dialed.size() <= 10);
     assertEquals(2, network.openMax);
+  }
+
+  @Test
+  public void aSlowLeaderIsSparedAnEarlyMove() {
+    Network network = loseLeader("a", polled("b", "b", "c"));
+    network.find(1000);
+    network.reach = polled("b");
+    assertNull(network.run(14_000, network.finder::moveToLeader));
+    assertNotNull(network.run(17_000, network.finder::moveToLeader));
+  }
+
+  @Test
+  public void aDialThatIsStillPreparingIsNeitherDoubledNorReplaced() {
+    Network network = new Network(host -> null, "a");
+    network.run(1, network.finder::search);
+    network.finder.dials.get(0).connection.stage = Connection.Stage.PREPARING;
+    network.run(9000, network.finder::search);
+    assertEquals(List.of("a"), network.dialed);
+    network.run(1500, network.finder::search);
+    assertTrue(network.dialed.size() > 1);
+  }
+
+  @Test
+  public void onlyAHolderDoublesAHandshakeThatABalancerHasBegun() {
+    for (boolean hasHolds : List.of(false, true)) {
+      Network network = new Network(host -> null, "balancer");
+      network.hasHolds = hasHolds;
+      network.run(1, network.finder::search);
+      network.finder.dials.get(0).connection.stage = Connection.Stage.ANSWERED;
+      network.run(4900, network.finder::search);
+      assertEquals(hasHolds, network.dialed.size() > 1);
+    }
   }
 
   @Test
