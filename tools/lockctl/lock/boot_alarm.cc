@@ -35,6 +35,11 @@ void BootAlarm::Set(BootClock::time_point at) {
   SetTimer(timer_.native_handle(), TimerNs((at - BootClock::now()).count()));
 }
 
+void BootAlarm::SetRoughly(BootClock::time_point at) {
+  Set(at);
+  at_ = BootClock::time_point::min();
+}
+
 void BootAlarm::Stop() {
   SetTimer(timer_.native_handle(), 0);
 }

@@ -20,6 +20,8 @@ class BootAlarm {
 
   // Replaces the time set before. A time in the past rings at once.
   void Set(BootClock::time_point at);
+  // Like Set, but it may ring up to a tenth early, which saves wake-ups.
+  void SetRoughly(BootClock::time_point at);
   void Stop();
 
  private:

@@ -134,7 +134,10 @@ void Supervisor::EnforceDeadlines() {
     return;
   }
   const BootClock::time_point next_check = now + OutageWindow(lock_.session) / 10;
-  alarm_.Set(loss_ != Loss::kNone ? times.kill : std::min({times.term, times.kill, next_check}));
+  const BootClock::time_point next_step =
+      loss_ != Loss::kNone ? times.kill : std::min(times.term, times.kill);
+  if (loss_ == Loss::kNone && next_check < next_step) return alarm_.SetRoughly(next_check);
+  alarm_.Set(next_step);
 }
 
 void Supervisor::TrackPauses(BootClock::time_point now) {
