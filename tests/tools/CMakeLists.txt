@@ -15,6 +15,7 @@ add_dependencies(tools_e2e_test lockd lockctl lockbench)
 lockd_test(output_test LABEL unit EXTRA SOURCES output_test.cc DEPS lockd_test_process)
 add_dependencies(output_test lockd lockctl lockbench wal_dump raft_script sim)
 
+lockd_python_test(lockbench/verdicts e2e-slow USES lockbench)
 lockd_python_test(lockctl/watch/watch_outage e2e-extra)
 lockd_python_test(lockctl/lock/process_group e2e-extra)
 lockd_python_test(lockctl/lock/lock_flags e2e-extra)

@@ -1,7 +1,7 @@
 # All but main, so that tests reach it.
 lockd_library(lockd_lockbench
   SOURCES arguments.cc command_line.cc descriptors.cc latency_recorder.cc report_json.cc
-          report_text.cc server_cost.cc
+          report_text.cc server_cost.cc verdict.cc
           bench.cc load/cycle_load.cc load/held_locks.cc load/idle_load.cc load/programs.cc
           load/sessions.cc load/thread_load.cc measure/node_poll.cc
           load/key_chooser.cc load/schedule.cc load/zipf.cc measure/key_ledger.cc

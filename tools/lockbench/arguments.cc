@@ -11,13 +11,14 @@ namespace {
 constexpr uint64_t kDefaultConnections = 8;
 constexpr uint64_t kDefaultKeysPerClient = 16;
 constexpr uint64_t kDefaultKeysToSpreadOver = 1'000;
-constexpr uint64_t kDefaultInFlightOfOpenLoop = 1'024;
 constexpr uint64_t kDefaultIdleSessions = 300;
 constexpr uint64_t kCachedThreadsMax = 256;
 constexpr uint64_t kProgramsMax = 256;
 // Stays below kMarkedHoldsMax, the number of holds that one reply can report as wanted.
 constexpr uint64_t kCachedKeysMax = 1'000;
 constexpr uint64_t kIntervalsMax = 100'000;
+// The HTTP programs do not renew their leases, so the TTL must outlast a hold by this much.
+constexpr std::chrono::milliseconds kHttpTtlReserve{500};
 
 uint64_t DefaultKeys(const Arguments& arguments) {
   if (arguments.workload == Workload::kIdle) return arguments.connections;
@@ -25,6 +26,16 @@ uint64_t DefaultKeys(const Arguments& arguments) {
     return std::max(kDefaultKeysPerClient, arguments.locks_per_request) * arguments.in_flight;
   }
   return arguments.zipf > 0 || arguments.locks_per_request > 1 ? kDefaultKeysToSpreadOver : 1;
+}
+
+// Each hold occupies a client, and twice their mean number covers random arrivals.
+uint64_t DefaultClientsOfOpenLoop(const Arguments& arguments, IsGiven is_given) {
+  const double holds = static_cast<double>(arguments.rate) * arguments.MeanHoldSeconds();
+  uint64_t clients = std::min(kSpareClients + static_cast<uint64_t>(2 * holds), kInFlightMax);
+  if (is_given("--keys") && !Competes(arguments.workload)) {
+    clients = std::min(clients, arguments.keys / arguments.locks_per_request);
+  }
+  return std::max({clients, kSpareClients, arguments.connections});
 }
 
 void FillInDefaults(Arguments& arguments, IsGiven is_given) {
@@ -35,12 +46,20 @@ void FillInDefaults(Arguments& arguments, IsGiven is_given) {
   const bool has_threads =
       arguments.workload == Workload::kCached || HasPrograms(arguments.workload);
   if (is_given("--interval")) arguments.timeline = true;
+  if (is_given("--max-p99")) arguments.check = true;
+  if (!is_given("--warmup")) arguments.warmup += arguments.hold_max;
+  arguments.client.session.owner_id = "lockbench";
+  // A TTL above the default costs an HTTP acquire another commit, so only long holds get one.
+  if (!is_given("--ttl") && !arguments.api.empty() &&
+      arguments.hold_max > std::chrono::seconds(1)) {
+    arguments.client.session.ttl += arguments.hold_max;
+  }
   if (is_given("--threads")) {
     arguments.in_flight = arguments.threads;
   } else if (!is_given("--in-flight") && has_threads) {
     arguments.in_flight = is_given("--connections") ? arguments.connections : 1;
   } else if (!is_given("--in-flight") && arguments.rate > 0) {
-    arguments.in_flight = std::max(kDefaultInFlightOfOpenLoop, arguments.connections);
+    arguments.in_flight = DefaultClientsOfOpenLoop(arguments, is_given);
   }
   if (has_threads) arguments.threads = arguments.in_flight;
   if (HasPrograms(arguments.workload)) {
@@ -62,8 +81,8 @@ std::vector<const char*> ExcludedBy(Workload workload) {
   if (workload == Workload::kSession) return {"--connections", "--acquire", "--api"};
   if (IsOneCall(workload)) return {"--connections", "--acquire", "--hold"};
   if (workload != Workload::kIdle) return {"--api"};
-  return {"--api",  "--in-flight", "--threads",           "--acquire",  "--keys",
-          "--hold", "--rate",      "--locks-per-request", "--timeline", "--interval"};
+  return {"--api",  "--in-flight",         "--threads",  "--acquire",  "--keys",   "--hold",
+          "--rate", "--locks-per-request", "--timeline", "--interval", "--max-p99"};
 }
 
 std::string CheckOwnKeys(const Arguments& arguments, IsGiven is_given) {
@@ -123,6 +142,11 @@ std::string CheckPrograms(const Arguments& arguments, IsGiven is_given) {
   if (!arguments.api.empty() && !arguments.client.tls.authority.empty()) {
     return "--api does not support TLS; measure a cluster without certificates";
   }
+  const std::chrono::milliseconds ttl_min = arguments.hold_max + kHttpTtlReserve;
+  if (!arguments.api.empty() && arguments.client.session.ttl < ttl_min) {
+    return absl::StrCat("--ttl: leases of --api are not renewed; allowed with this --hold: ",
+                        FormatDurationMs(ttl_min.count()), " or more");
+  }
   return "";
 }
 
@@ -136,6 +160,9 @@ std::string CheckAnyWorkload(const Arguments& arguments, IsGiven is_given) {
   if (is_given("--backlog") && arguments.rate == 0) {
     return "--backlog needs --rate: a closed loop has no backlog";
   }
+  if (is_given("--arrivals") && arguments.rate == 0) {
+    return "--arrivals needs --rate: a closed loop has no schedule";
+  }
   if (arguments.zipf > 0 && arguments.keys == 1) {
     return "--zipf needs more than one key; raise --keys, or leave it out";
   }
@@ -144,8 +171,8 @@ std::string CheckAnyWorkload(const Arguments& arguments, IsGiven is_given) {
                         arguments.locks_per_request, "; allowed: ", arguments.locks_per_request,
                         "..", kKeysMax);
   }
-  if (arguments.hold >= std::chrono::seconds(arguments.seconds)) {
-    return absl::StrCat("--hold: no cycle of ", FormatDurationMs(arguments.hold.count()),
+  if (arguments.hold_max >= std::chrono::seconds(arguments.seconds)) {
+    return absl::StrCat("--hold: no cycle of ", FormatDurationMs(arguments.hold_max.count()),
                         " ends within --seconds ", arguments.seconds, "; raise --seconds");
   }
   const auto interval_ms_min =

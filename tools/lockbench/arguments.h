@@ -18,6 +18,9 @@
 namespace lockd::lockbench {
 
 inline constexpr uint64_t kKeysMax = 10'000'000;
+inline constexpr uint64_t kInFlightMax = 65'536;
+// An open loop gets this many logical clients by default, in addition to those for its holds.
+inline constexpr uint64_t kSpareClients = 1'024;
 
 enum class Workload : uint8_t {
   kUncontended,  // each logical client has its own keys
@@ -46,7 +49,7 @@ inline constexpr std::array<absl::string_view, 8> kWorkloadNames = {
 }
 
 struct Arguments {
-  ClientOptions client;
+  ClientOptions client;       // All sessions of the run use its `session`.
   std::vector<HostPort> api;  // if not empty, the programs use the HTTP API at these addresses
   std::string prefix;         // of all lock names
   Workload workload = Workload::kUncontended;
@@ -62,8 +65,10 @@ struct Arguments {
   double zipf = 0;  // the Zipf exponent; if 0, all keys are equally likely
   uint64_t readers_percent = 0;
   uint64_t locks_per_request = 1;
-  std::chrono::milliseconds hold{0};
+  std::chrono::milliseconds hold_min{0};  // Holds are uniformly distributed up to `hold_max`.
+  std::chrono::milliseconds hold_max{0};
   uint64_t rate = 0;  // cycles per second, or 0 for a closed loop
+  bool has_random_arrivals = false;
   std::chrono::milliseconds backlog{5'000};
   uint64_t seconds = 10;
   std::chrono::milliseconds warmup{1'000};
@@ -72,6 +77,12 @@ struct Arguments {
   bool timeline = false;
   std::chrono::milliseconds interval{1'000};
   bool json = false;
+  bool check = false;
+  std::chrono::milliseconds max_p99{0};  // of acquires, or 0 for no limit
+
+  [[nodiscard]] double MeanHoldSeconds() const {
+    return std::chrono::duration<double>(hold_min + hold_max).count() / 2;
+  }
 };
 
 // Returns whether the command line contains `flag`, such as "--keys".

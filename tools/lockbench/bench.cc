@@ -11,6 +11,7 @@
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
+#include <functional>
 #include <iostream>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -39,6 +40,7 @@
 #include "tools/lockbench/process_info.h"
 #include "tools/lockbench/report.h"
 #include "tools/lockbench/server_cost.h"
+#include "tools/lockbench/verdict.h"
 
 namespace lockd::lockbench {
 namespace {
@@ -56,7 +58,9 @@ constexpr milliseconds kCloseTimeout{2'000};
 // delay, which would otherwise look like latency of the cluster.
 class LoopLag {
  public:
-  explicit LoopLag(asio::io_context& context) : timer_(context) {}
+  // `on_timer` is called each time that the timer fires.
+  LoopLag(asio::io_context& context, std::function<void()> on_timer)
+      : timer_(context), on_timer_(std::move(on_timer)) {}
 
   void Start() {
     timer_.expires_after(milliseconds(20));
@@ -64,6 +68,7 @@ class LoopLag {
       if (error) return;
       Look();
       Start();
+      on_timer_();
     });
   }
 
@@ -78,6 +83,7 @@ class LoopLag {
   void Look() { longest_ = std::max(longest_, Clock::now() - timer_.expiry()); }
 
   asio::steady_timer timer_;
+  const std::function<void()> on_timer_;
   std::chrono::nanoseconds longest_{0};
 };
 
@@ -111,9 +117,10 @@ class Progress {
     const std::chrono::duration<double> since_last = now - std::exchange(last_shown_, now);
     const std::chrono::duration<double> since_begin = now - began_;
     const uint64_t cycles = meter_.cycles() - std::exchange(cycles_shown_, meter_.cycles());
-    const std::string latencies =
-        recent.count > 0 ? absl::StrFormat("p50 %d us, p99 %d us, ", recent.p50_us, recent.p99_us)
-                         : "";
+    const std::string latencies = recent.count > 0
+                                      ? absl::StrCat("p50 ", FormatLatency(recent.p50_us), ", p99 ",
+                                                     FormatLatency(recent.p99_us), ", ")
+                                      : "";
     ShowLine(absl::StrFormat("%4.0f s of %d: %.0f cycles/s, %s%d errors", since_begin.count(),
                              arguments_.seconds, static_cast<double>(cycles) / since_last.count(),
                              latencies, meter_.errors()));
@@ -162,6 +169,7 @@ class Progress {
 //   Open ─► Hold ─► WarmUp ─► Measure ──(ticks)──► EndMeasurement ─► Close ─► report
 //
 // The load goes on until the second look at the nodes has been taken, so that it sees them at work.
+// A read shows whether the cluster still serves. It waits until then, so that the load cannot delay it.
 class Bench {
  public:
   explicit Bench(const Arguments& arguments);
@@ -188,19 +196,23 @@ class Bench {
   void OnHeld(const absl::Status& status);
   void BeginMeasurement();
   void Tick();
+  void SampleShortfall();
   void TakeSnapshots();
   void OnSnapshot(const absl::StatusOr<SnapshotRecord>& snapshot);
   void EndMeasurement();
   void Close();
+  void ReportIfClosed();
   void Abort();
   void Exit() { context_.stop(); }
   void Report();
+  [[nodiscard]] int Judge();
   // Steps of `timer_`; replaces the one before.
   void At(Clock::time_point time, void (Bench::*step)());
 
   const Arguments& arguments_;
   asio::io_context context_{1};
   Client client_;
+  Opener opener_;
   asio::signal_set signals_;
   asio::steady_timer timer_;
   const std::string held_prefix_;
@@ -218,6 +230,7 @@ class Bench {
   Measurement measurement_;
   Clock::time_point snapshots_from_;
   size_t snapshots_due_ = 0;
+  int closing_steps_ = 2;  // the final read, and closing the sessions
   bool has_taken_snapshots_ = false;
   int exit_status_ = kExitUnavailable;
 };
@@ -230,20 +243,21 @@ std::string MakePrefix(const Arguments& arguments) {
 Bench::Bench(const Arguments& arguments)
     : arguments_(arguments),
       client_(context_, arguments.client),
+      opener_(client_, arguments.client.session),
       signals_(context_, SIGINT, SIGTERM),
       timer_(context_),
       held_prefix_(MakePrefix(arguments) + "held/"),
-      held_(client_, arguments.held, held_prefix_),
+      held_(opener_, arguments.held, held_prefix_),
       meter_(arguments),
       progress_(arguments, meter_),
-      loop_lag_(context_) {
+      loop_lag_(context_, [this] { SampleShortfall(); }) {
   const std::string prefix = IsOneCall(arguments.workload) ? held_prefix_ : MakePrefix(arguments);
   if (arguments.workload == Workload::kIdle) {
-    load_ = std::make_unique<IdleLoad>(context_, client_, arguments.connections, meter_, prefix);
+    load_ = std::make_unique<IdleLoad>(context_, opener_, arguments.connections, meter_, prefix);
   } else if (arguments.threads > 0) {
     load_ = std::make_unique<ThreadLoad>(context_, arguments, meter_, prefix, sys::RandomNumber());
   } else {
-    load_ = std::make_unique<CycleLoad>(context_, client_, arguments, meter_, prefix,
+    load_ = std::make_unique<CycleLoad>(context_, opener_, arguments, meter_, prefix,
                                         sys::RandomNumber());
   }
 }
@@ -281,13 +295,14 @@ void Bench::OnSignal() {
       return;
     case Phase::kWarmingUp:
       BeginMeasurement();
-      EndMeasurement();
-      return;
+      [[fallthrough]];
     case Phase::kMeasuring:
+      measurement_.was_interrupted = true;
       EndMeasurement();
       return;
     case Phase::kEnding:
     case Phase::kClosing:
+      measurement_.was_interrupted = true;
       Report();  // again: no more waiting for the cluster
       return;
     case Phase::kDone:
@@ -372,6 +387,17 @@ void Bench::Tick() {
   At(measured_from_ + std::chrono::floor<seconds>(now - measured_from_) + seconds(1), &Bench::Tick);
 }
 
+// Covers the last tenth of the measurement, but no more than a failover takes.
+void Bench::SampleShortfall() {
+  const milliseconds length = seconds(arguments_.seconds);
+  const Clock::time_point now = Clock::now();
+  if (phase_ != Phase::kMeasuring) return;
+  if (now < measured_from_ + length - std::min(length / 10, milliseconds(2'000))) return;
+  const uint64_t due = load_->CyclesDueBy(now);
+  measurement_.least_shortfall =
+      std::min(measurement_.least_shortfall, due - std::min(due, meter_.grants()));
+}
+
 void Bench::TakeSnapshots() {
   has_taken_snapshots_ = true;
   measurement_.snapshot.emplace();
@@ -405,37 +431,42 @@ void Bench::EndMeasurement() {
   phase_ = Phase::kEnding;
   timer_.cancel();
   const Clock::time_point now = Clock::now();
+  load_->CountOpenWork(now, &measurement_);
+  held_.CountLosses(now, meter_);
   meter_.End(now);
   node_poll_.reset();
   measurement_.client_lag = loop_lag_.Stop();
   measurement_.elapsed_s = std::chrono::duration<double>(now - measured_from_).count();
   measurement_.client_cpu_s = static_cast<double>(ProcessCpuNs() - cpu_ns_from_) / 1e9;
-  measurement_.schedule = load_->ScheduleCountsAt(now);
   progress_.End(now);
   if (arguments_.snapshot && (!has_taken_snapshots_ || snapshots_due_ > 0)) {
     std::cerr << "lockbench: no snapshot: the measurement ended before the nodes finished their "
                  "snapshots\n";
     measurement_.snapshot.reset();
   }
-  cli::CollectStatus(
-      client_, {.stale = true, .timeout = kLookTimeout},
-      [this](std::vector<cli::NodeReport> nodes) {
-        if (std::none_of(nodes.begin(), nodes.end(), [](const cli::NodeReport& node) {
-              return node.status.ok() && !node.status->leader_id.is_zero();
-            })) {
-          std::cerr << "lockbench: the cluster was unavailable at the end; the latencies and "
-                       "errors omit the cycles that were still waiting\n";
-        }
-        measurement_.server =
-            ComputeServerCost(before_, {std::move(nodes), meter_.cycles(), Clock::now()});
-        Close();
-      });
+  cli::CollectStatus(client_, {.stale = true, .timeout = kLookTimeout},
+                     [this](std::vector<cli::NodeReport> nodes) {
+                       measurement_.server = ComputeServerCost(
+                           before_, {std::move(nodes), meter_.cycles(), Clock::now()});
+                       Close();
+                     });
 }
 
 void Bench::Close() {
   phase_ = Phase::kClosing;
-  At(Clock::now() + kCloseTimeout, &Bench::Report);
-  load_->Stop([this] { held_.Close([this] { Report(); }); });
+  client_.GetLock(
+      held_prefix_, {.timeout = kLookTimeout}, [this](const absl::StatusOr<LockRecord>& lock) {
+        // A policy may deny the read, which is a reply too.
+        if (!absl::IsPermissionDenied(lock.status())) measurement_.final_read = lock.status();
+        At(Clock::now() + (measurement_.final_read.ok() ? kCloseTimeout : milliseconds(0)),
+           &Bench::Report);
+        ReportIfClosed();
+      });
+  load_->Stop([this] { held_.Close([this] { ReportIfClosed(); }); });
+}
+
+void Bench::ReportIfClosed() {
+  if (--closing_steps_ == 0) Report();
 }
 
 void Bench::Report() {
@@ -445,25 +476,37 @@ void Bench::Report() {
   meter_.Summarize(&measurement_);
   if (arguments_.json) {
     std::cout << ToJson(arguments_, measurement_).dump() << '\n';
-    if (arguments_.rate > 0 && !WasRateKept(arguments_, measurement_)) {
+    if (arguments_.rate > 0 && LimitOfRate(arguments_, measurement_) != Limit::kNone) {
       std::cerr << "lockbench: " << RateVerdict(arguments_, measurement_);
     }
+    if (!FailedChecks(arguments_, measurement_).empty()) {
+      std::cerr << "lockbench: " << CheckVerdict(arguments_, measurement_);
+    }
   } else {
-    std::cout << ToText(arguments_, measurement_);
+    std::cout << ToText(arguments_, measurement_) << std::flush;
   }
+  const int exit_status = Judge();
+  exit_status_ = FailedChecks(arguments_, measurement_).empty() ? exit_status : kExitTestFailed;
+}
+
+// Returns the exit status without --check, and explains a failure.
+int Bench::Judge() {
+  const bool is_idle = arguments_.workload == Workload::kIdle;
   if (measurement_.two_owners > 0) {
-    exit_status_ = kExitTestFailed;
     std::cerr << "lockbench: a lock had two owners at once, " << measurement_.two_owners
               << " times; unless an operator ended its holds with --now, this is a bug in lockd\n";
-  } else if (measurement_.release.count > 0 ||
-             (arguments_.workload == Workload::kIdle && measurement_.errors == 0)) {
-    exit_status_ = kExitOk;
-  } else if (!Failed(meter_.denial())) {
-    std::cerr << "lockbench: "
-              << (arguments_.workload == Workload::kIdle ? "idle holders lost their locks"
-                                                         : "no cycle completed")
-              << "; check the cluster with lockctl status\n";
+    return kExitTestFailed;
   }
+  if (!measurement_.final_read.ok()) {
+    std::cerr << "lockbench: the cluster was unavailable at the end: "
+              << EscapeName(measurement_.final_read.message()) << '\n';
+    return kExitUnavailable;
+  }
+  if (is_idle ? measurement_.errors == 0 : measurement_.release.count > 0) return kExitOk;
+  if (Failed(meter_.denial())) return kExitRefused;
+  std::cerr << "lockbench: " << (is_idle ? "idle holders lost their locks" : "no cycle completed")
+            << "; check the cluster with lockctl status\n";
+  return kExitUnavailable;
 }
 
 }  // namespace

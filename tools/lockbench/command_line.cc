@@ -20,7 +20,6 @@ namespace lockd::lockbench {
 namespace {
 
 constexpr uint64_t kConnectionsMax = 10'000;
-constexpr uint64_t kInFlightMax = 65'536;
 constexpr uint64_t kThreadsMax = 1'024;
 constexpr uint64_t kRateMax = 10'000'000;
 constexpr uint64_t kSecondsMax = 24 * 3'600;
@@ -28,7 +27,8 @@ constexpr uint64_t kHeldMax = 10'000'000;
 // The most names of one request, with this prefix, stay below kNamesBytesMax.
 constexpr size_t kPrefixBytesMax = 200;
 constexpr int64_t kTenMinutesMs = 10 * 60'000;
-constexpr int64_t kHoldMsMax = 10'000;
+constexpr int64_t kHourMs = 60 * 60'000;
+constexpr cli::DurationRange kHoldRange{1, kTenMinutesMs, true};
 constexpr double kZipfMin = 0.01;
 constexpr double kZipfMax = 4;
 
@@ -38,9 +38,10 @@ A cycle is one acquire and its release. By default the loop is closed: each of
 the --in-flight logical clients starts a new cycle when its previous one ends,
 which finds the maximum throughput. With --rate the loop is open: cycles start
 on a schedule, and a stall adds to the latency of every cycle that it delays,
-which finds the latency that users would see at that rate. Latencies are exact
-to the microsecond.
+which finds the latency that users would see at that rate.
 
+  lockbench --rate 200 --arrivals random --hold 50ms..5s --check
+                                            will the cluster carry this load?
   lockbench                                 64 clients, no contention
   lockbench --in-flight 1                   latency of a single client
   lockbench --threads 16                    threads that use the blocking API
@@ -71,11 +72,11 @@ constexpr char kStatuses[] =
     R"(Progress goes to stderr. Ctrl-C stops early and prints the results so far.
 
 Exit status:
-  0  success, even if --rate was not kept
-  1  a lock had two owners at once
+  0  success; without --check, even if --rate was not kept
+  1  --check has failed, or a lock had two owners at once
   2  usage error, or too few file descriptors or threads
-  3  the cluster is unavailable at the start, no cycle completed, or an idle
-     holder lost its lock
+  3  the cluster is unavailable at the start or the end, no cycle completed,
+     or an idle holder lost its lock
   4  denied by the policy)";
 
 std::string TakeWorkload(const std::string& text, Workload* workload) {
@@ -112,6 +113,22 @@ std::string TakeZipf(const std::string& text, double* zipf) {
                       kZipfMax);
 }
 
+std::string TakeHold(const std::string& text, Arguments& arguments) {
+  const size_t dots = text.find("..");
+  const std::string longest = dots == std::string::npos ? text : text.substr(dots + 2);
+  std::string wrong = cli::TakeDuration(text.substr(0, dots), kHoldRange, &arguments.hold_min);
+  if (wrong.empty()) wrong = cli::TakeDuration(longest, kHoldRange, &arguments.hold_max);
+  if (!wrong.empty() || arguments.hold_min <= arguments.hold_max) return wrong;
+  return absl::StrCat(text, " is not a range; give the shorter hold first");
+}
+
+std::string TakeArrivals(const std::string& text, bool* is_random) {
+  *is_random = text == "random";
+  if (*is_random || text == "even") return "";
+  return absl::StrCat("\"", EscapeName(text),
+                      "\" is not a kind of arrivals; allowed: even, random");
+}
+
 void AddWorkloadFlags(CLI::App& app, Arguments& arguments) {
   app.option_defaults()->group("Workload");
   cli::AddText(
@@ -143,15 +160,21 @@ void AddWorkloadFlags(CLI::App& app, Arguments& arguments) {
       ->type_name("PERCENT");
   cli::AddCount(app, "--locks-per-request", &arguments.locks_per_request, 1, kNamesMax,
                 "number of locks that each request acquires together; default 1");
-  cli::AddDuration(app, "--hold", &arguments.hold, {1, kHoldMsMax, true},
-                   "how long each lock is held; default 0s");
+  cli::AddText(app, "--hold", "DUR",
+               absl::StrCat("how long each lock is held, or a range such as 50ms..5s to draw from "
+                            "uniformly; default 0s (",
+                            kHoldRange.ToString(), ")"),
+               [&](const std::string& text) { return TakeHold(text, arguments); });
+  cli::AddDuration(app, "--ttl", &arguments.client.session.ttl, {1'000, kHourMs},
+                   "time to live of the sessions; default 10s, as in the libraries");
 }
 
 void AddLoadFlags(CLI::App& app, Arguments& arguments) {
   app.option_defaults()->group("Load");
   cli::AddCount(app, "--in-flight", &arguments.in_flight, 1, kInFlightMax,
-                "number of logical clients across all connections; default 64, with --rate the "
-                "larger of 1024 and --connections, one per connection if cached, and 1 for "
+                "number of logical clients across all connections; default 64, with --rate "
+                "1024 plus twice the expected holders, and at least --connections; one per "
+                "connection if cached, and 1 for "
                 "session, http, try and read");
   cli::AddCount(app, "--threads", &arguments.threads, 1, kThreadsMax,
                 "use the blocking API: this many threads share a BlockingClient, and each locks "
@@ -164,8 +187,13 @@ void AddLoadFlags(CLI::App& app, Arguments& arguments) {
                 "idle; default the smaller of 8 and --in-flight, 1 with --threads or if cached, "
                 "and 300 if idle");
   cli::AddCount(app, "--rate", &arguments.rate, 1, kRateMax,
-                "start this many evenly spaced cycles per second (open loop), and measure latency "
-                "from when each was due");
+                "start this many cycles per second (open loop), and measure latency from when each "
+                "was due");
+  cli::AddText(
+      app, "--arrivals", "KIND",
+      "with --rate, even (default): at equal intervals; random: independently, as a "
+      "Poisson process",
+      [&](const std::string& text) { return TakeArrivals(text, &arguments.has_random_arrivals); });
   cli::AddDuration(
       app, "--backlog", &arguments.backlog, {1, kTenMinutesMs},
       "with --rate, drop a cycle that has waited this long for an idle client; default 5s");
@@ -178,7 +206,7 @@ void AddMeasurementFlags(CLI::App& app, Arguments& arguments) {
   cli::AddCount(app, "--seconds", &arguments.seconds, 1, kSecondsMax,
                 "how many seconds to measure; default 10");
   cli::AddDuration(app, "--warmup", &arguments.warmup, {1, kTenMinutesMs, true},
-                   "how long to run the load before measuring; default 1s");
+                   "how long to run the load before measuring; default 1s plus the longest hold");
   app.add_flag("--timeline", arguments.timeline,
                "report each interval, leader changes and the longest gaps without a grant, for "
                "example while you restart nodes");
@@ -187,6 +215,10 @@ void AddMeasurementFlags(CLI::App& app, Arguments& arguments) {
   app.add_flag("--snapshot", arguments.snapshot,
                "take a snapshot on all nodes halfway through, report the cycles during it "
                "separately, and measure until it is complete");
+  app.add_flag("--check", arguments.check,
+               "exit with 1 if the rate was not kept, a cycle failed or a lock was lost");
+  cli::AddDuration(app, "--max-p99", &arguments.max_p99, {1, kHourMs},
+                   "also fail if the 99th percentile of acquires is higher; implies --check");
   app.add_flag("--json", arguments.json, "print one JSON object instead of text");
 }
 

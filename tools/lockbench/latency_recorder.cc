@@ -8,7 +8,7 @@ namespace lockd::lockbench {
 
 // Only as far as there are samples: a timeline clears its recorder while the load runs.
 void LatencyRecorder::Clear() {
-  uint64_t left = count_ - long_us_.size();
+  uint64_t left = count_ - std::exchange(long_count_, 0);
   for (size_t us = 0; left > 0; ++us) left -= std::exchange(counts_[us], 0);
   long_us_.clear();
   count_ = 0;
@@ -27,15 +27,15 @@ LatencySummary LatencyRecorder::Summarize() const {
 
   size_t next = 0;
   uint64_t seen = 0;
+  const auto add = [&](int64_t us, uint64_t count) {
+    for (seen += count; next < ranks.size() && seen >= ranks[next]; ++next) *results[next] = us;
+  };
   for (size_t us = 0; us < kCounters && next < ranks.size(); ++us) {
-    seen += counts_[us];
-    for (; next < ranks.size() && seen >= ranks[next]; ++next) {
-      *results[next] = static_cast<int64_t>(us);
-    }
+    add(static_cast<int64_t>(us), counts_[us]);
   }
-  std::vector<int64_t> rest = long_us_;
+  std::vector<std::pair<int64_t, uint64_t>> rest = long_us_;
   std::sort(rest.begin(), rest.end());
-  for (; next < ranks.size(); ++next) *results[next] = rest[ranks[next] - seen - 1];
+  for (const auto& [us, count] : rest) add(us, count);
   return summary;
 }
 

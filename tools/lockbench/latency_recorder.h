@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 namespace lockd::lockbench {
@@ -31,19 +32,15 @@ class LatencyRecorder {
 
   LatencyRecorder() : counts_(kCounters) {}
 
-  void Record(int64_t latency_ns) {
+  void Record(int64_t latency_ns, uint64_t count = 1) {
     const int64_t us = latency_ns / 1'000;
-    ++count_;
-    if (us >= 0 && static_cast<size_t>(us) < kCounters) {
-      ++counts_[static_cast<size_t>(us)];
-    } else {
-      long_us_.push_back(us);
-    }
-  }
-  // So many latencies below one microsecond.
-  void RecordZeros(uint64_t count) {
-    counts_[0] += count;
     count_ += count;
+    if (us >= 0 && static_cast<size_t>(us) < kCounters) {
+      counts_[static_cast<size_t>(us)] += count;
+    } else {
+      long_us_.emplace_back(us, count);
+      long_count_ += count;
+    }
   }
   void Clear();
 
@@ -51,8 +48,9 @@ class LatencyRecorder {
   [[nodiscard]] LatencySummary Summarize() const;
 
  private:
-  std::vector<uint64_t> counts_;  // by microseconds
-  std::vector<int64_t> long_us_;  // those that have no counter
+  std::vector<uint64_t> counts_;                       // by microseconds
+  std::vector<std::pair<int64_t, uint64_t>> long_us_;  // those that have no counter, with counts
+  uint64_t long_count_ = 0;
   uint64_t count_ = 0;
 };
 

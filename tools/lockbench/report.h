@@ -4,6 +4,7 @@
 #ifndef LOCKD_TOOLS_LOCKBENCH_REPORT_H_
 #define LOCKD_TOOLS_LOCKBENCH_REPORT_H_
 
+#include <cstdint>
 #include <nlohmann/json_fwd.hpp>
 #include <string>
 
@@ -22,8 +23,13 @@ namespace lockd::lockbench {
 [[nodiscard]] std::string IntervalHeading();
 [[nodiscard]] std::string ToText(const Interval& interval);
 
-// Open loop: one line that says whether the rate was kept, and if not, what to try.
+// Returns a text such as "412 us", "1.23 ms" or "4.70 s".
+[[nodiscard]] std::string FormatLatency(int64_t us);
+
+// Open loop: says whether the rate was kept, and if not, what limited it.
 [[nodiscard]] std::string RateVerdict(const Arguments& arguments, const Measurement& measurement);
+// With --check: one line that says whether it has passed, and if not, why.
+[[nodiscard]] std::string CheckVerdict(const Arguments& arguments, const Measurement& measurement);
 
 }  // namespace lockd::lockbench
 

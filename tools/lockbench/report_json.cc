@@ -3,10 +3,12 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "protocol/base/text.h"
 #include "tools/lockbench/report.h"
+#include "tools/lockbench/verdict.h"
 
 namespace lockd::lockbench {
 namespace {
@@ -98,9 +100,14 @@ Json TimelineJson(const Arguments& arguments, const TimelineRecord& timeline) {
 }
 
 Json OpenLoopJson(const Arguments& arguments, const Measurement& measurement) {
+  const Limit limit = LimitOfRate(arguments, measurement);
   return {{"rate_per_s", arguments.rate},
-          {"kept", WasRateKept(arguments, measurement)},
+          {"arrivals", arguments.has_random_arrivals ? "random" : "even"},
+          {"kept", limit == Limit::kNone},
+          {"limit", limit == Limit::kNone ? Json(nullptr) : Json(NameOf(limit))},
+          {"busiest_name_percent", Rounded(100 * BusiestNameLoad(arguments, measurement), 1)},
           {"due", measurement.schedule.due},
+          {"granted", measurement.grants},
           {"dropped", measurement.schedule.dropped},
           {"unfinished", measurement.Unfinished()},
           {"backlog_max_ms", arguments.backlog.count()},
@@ -118,7 +125,8 @@ void AddDetails(const Arguments& arguments, const Measurement& measurement, Json
   add_if("api", !arguments.api.empty(), true);
   add_if("zipf", arguments.zipf > 0, arguments.zipf);
   add_if("first_error", !measurement.first_error.empty(), EscapeName(measurement.first_error));
-  add_if("two_owners", Competes(arguments.workload), measurement.two_owners);
+  add_if("two_owners", Competes(arguments.workload) || measurement.two_owners > 0,
+         measurement.two_owners);
   add_if("hand_over_us", arguments.workload == Workload::kContended, ToJson(measurement.hand_over));
   add_if("hand_overs", arguments.workload == Workload::kContended, measurement.hand_over.count);
   add_if("reads", has_readers, measurement.read_acquire.count);
@@ -128,6 +136,8 @@ void AddDetails(const Arguments& arguments, const Measurement& measurement, Json
   add_if("cached_grants", arguments.workload == Workload::kCached, measurement.cached_grants);
   add_if("open_loop", arguments.rate > 0, OpenLoopJson(arguments, measurement));
   add_if("timeline", arguments.timeline, TimelineJson(arguments, measurement.timeline));
+  const std::vector<std::string> failed = FailedChecks(arguments, measurement);
+  add_if("check", arguments.check, {{"passed", failed.empty()}, {"failures", failed}});
 }
 
 }  // namespace
@@ -161,7 +171,12 @@ Json ToJson(const Arguments& arguments, const Measurement& measurement) {
                {"snapshot", snapshot.has_value() ? ToJson(*snapshot) : Json(nullptr)},
                {"readers_percent", arguments.readers_percent},
                {"locks_per_request", arguments.locks_per_request},
-               {"hold_ms", arguments.hold.count()},
+               {"hold_ms", arguments.hold_min.count()},
+               {"hold_max_ms", arguments.hold_max.count()},
+               {"ttl_ms", arguments.client.session.ttl.count()},
+               {"lost_locks", measurement.lost_locks},
+               {"open_requests", measurement.open.count},
+               {"available_at_end", measurement.final_read.ok()},
                {"client_longest_lag_us", measurement.client_lag / std::chrono::microseconds(1)}};
   AddDetails(arguments, measurement, json);
   return json;

@@ -1,11 +1,14 @@
 #include <chrono>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
 #include "protocol/base/text.h"
 #include "tools/lockbench/report.h"
+#include "tools/lockbench/verdict.h"
 
 namespace lockd::lockbench {
 namespace {
@@ -19,9 +22,10 @@ double InSeconds(std::chrono::nanoseconds time) {
 
 std::string Line(absl::string_view what, const LatencySummary& summary) {
   if (summary.count == 0) return absl::StrFormat("%-10s none\n", what);
-  return absl::StrFormat("%-10s p50 %d us, p90 %d us, p99 %d us, p99.9 %d us, max %d us\n", what,
-                         summary.p50_us, summary.p90_us, summary.p99_us, summary.p999_us,
-                         summary.max_us);
+  return absl::StrFormat("%-10s p50 %s, p90 %s, p99 %s, p99.9 %s, max %s\n", what,
+                         FormatLatency(summary.p50_us), FormatLatency(summary.p90_us),
+                         FormatLatency(summary.p99_us), FormatLatency(summary.p999_us),
+                         FormatLatency(summary.max_us));
 }
 
 std::string Title(const Arguments& arguments, const Measurement& measurement) {
@@ -45,9 +49,13 @@ std::string Title(const Arguments& arguments, const Measurement& measurement) {
   if (arguments.readers_percent > 0) {
     absl::StrAppend(&text, ", ", arguments.readers_percent, " % readers");
   }
-  if (arguments.hold.count() > 0) {
-    absl::StrAppend(&text, ", holds of ", FormatDurationMs(arguments.hold.count()));
+  if (arguments.hold_max.count() > 0) {
+    absl::StrAppend(&text, ", holds of ", FormatDurationMs(arguments.hold_min.count()));
   }
+  if (arguments.hold_max > arguments.hold_min) {
+    absl::StrAppend(&text, "..", FormatDurationMs(arguments.hold_max.count()));
+  }
+  if (arguments.has_random_arrivals) text += ", random arrivals";
   absl::StrAppendFormat(&text, ", %d held, %.1f s\n", arguments.held, measurement.elapsed_s);
   return text;
 }
@@ -55,6 +63,10 @@ std::string Title(const Arguments& arguments, const Measurement& measurement) {
 std::string Counts(const Arguments& arguments, const Measurement& measurement) {
   std::string text = absl::StrFormat("cycles     %.0f/s, %d errors", measurement.CyclesPerSecond(),
                                      measurement.errors);
+  if (measurement.lost_locks > 0) {
+    absl::StrAppend(&text, ", including ", measurement.lost_locks, " lost locks with a TTL of ",
+                    FormatDurationMs(arguments.client.session.ttl.count()));
+  }
   if (!measurement.first_error.empty()) {
     absl::StrAppend(&text, "; the first: ", EscapeName(measurement.first_error));
   }
@@ -72,6 +84,10 @@ std::string LatencyLines(const Arguments& arguments, const Measurement& measurem
   const bool is_one_call = IsOneCall(arguments.workload);
   std::string text =
       Line(is_one_call ? ToString(arguments.workload) : "acquire", measurement.acquire);
+  if (measurement.open.count > 0) {
+    absl::StrAppend(&text, "  open     ", measurement.open.count, " at the end, the oldest for ",
+                    FormatLatency(measurement.open.oldest / std::chrono::microseconds(1)), "\n");
+  }
   if (arguments.rate > 0) text += Line("  backlog", measurement.start_delay);
   if (arguments.readers_percent > 0) {
     absl::StrAppend(&text, Line("  readers", measurement.read_acquire),
@@ -109,9 +125,9 @@ std::string Costs(const Measurement& measurement) {
       server.rss_bytes.has_value() ? absl::StrCat(*server.rss_bytes / kMiB, " MiB") : "unknown",
       "\n");
   if (server.longest_turn_cpu_us.has_value()) {
-    absl::StrAppend(
-        &text, "longest loop iteration of a node since it started: ", *server.longest_turn_cpu_us,
-        " us of CPU, ", *server.longest_turn_wall_us, " us\n");
+    absl::StrAppend(&text, "longest loop iteration of a node since it started: ",
+                    FormatLatency(static_cast<int64_t>(*server.longest_turn_cpu_us)), " of CPU, ",
+                    FormatLatency(static_cast<int64_t>(*server.longest_turn_wall_us)), "\n");
   }
   if (measurement.client_lag >= kLagWorthTelling) {
     absl::StrAppendFormat(&text,
@@ -155,21 +171,62 @@ std::string GapsAndLeaders(const TimelineRecord& timeline) {
   return absl::StrCat(text, "leader changes:", changes.empty() ? " none" : changes, "\n");
 }
 
+std::string Explain(Limit limit, const Arguments& arguments, const Measurement& measurement) {
+  const double percent = 100 * BusiestNameLoad(arguments, measurement);
+  const std::string release = FormatLatency(measurement.release.p50_us);
+  switch (limit) {
+    case Limit::kName:
+      return absl::StrFormat(
+          "one name is saturated: it would be busy %.0f%% of the time, with hand-overs of %s; %s"
+          "shorten the holds, or spread the load over more names",
+          percent, release,
+          BusiestNameLoad(arguments, {}) >= 1 ? "no cluster can serve this, so " : "");
+    case Limit::kQueues:
+      return absl::StrFormat(
+          "requests queued behind each other: the busiest name is busy at least %.0f%% of the "
+          "time; "
+          "shorten the holds, use more names, or measure for longer",
+          percent);
+    case Limit::kClients:
+      return absl::StrCat("lockbench was the limit: all its ", arguments.in_flight,
+                          " clients were busy; ",
+                          arguments.in_flight < kInFlightMax ? "raise --in-flight" : "run several");
+    case Limit::kLockbench:
+      return "lockbench was the limit: it lacked CPU time; give it a core of its own, or run "
+             "several";
+    default:
+      return absl::StrCat("the cluster was the limit: it stalled or granted too slowly",
+                          measurement.errors > 0 ? ", or requests failed" : "");
+  }
+}
+
 }  // namespace
+
+std::string FormatLatency(int64_t us) {
+  if (us < 1'000) return absl::StrCat(us, " us");
+  const bool is_ms = us < 999'500;
+  const double value = static_cast<double>(us) / (is_ms ? 1e3 : 1e6);
+  return absl::StrFormat("%.*f %s",
+                         value < 9.995   ? 2
+                         : value < 99.95 ? 1
+                                         : 0,
+                         value, is_ms ? "ms" : "s");
+}
 
 std::string ToText(const Arguments& arguments, const Measurement& measurement) {
   return absl::StrCat(Title(arguments, measurement), Counts(arguments, measurement),
                       LatencyLines(arguments, measurement), Costs(measurement),
-                      arguments.timeline ? GapsAndLeaders(measurement.timeline) : "");
+                      arguments.timeline ? GapsAndLeaders(measurement.timeline) : "",
+                      arguments.check ? CheckVerdict(arguments, measurement) : "");
 }
 
 std::string IntervalHeading() {
-  return "  from s  cycles/s  errors  acquire p50 us    p99 us    max us\n";
+  return "  from s  cycles/s  errors     acquire p50       p99       max\n";
 }
 
 std::string ToText(const Interval& interval) {
   const auto shown = [&](int64_t us) {
-    return interval.acquire.count > 0 ? absl::StrCat(us) : std::string("-");
+    return interval.acquire.count > 0 ? FormatLatency(us) : std::string("-");
   };
   std::string text =
       absl::StrFormat("%8.2f %9.0f %7d %15s %9s %9s", InSeconds(interval.from),
@@ -183,20 +240,23 @@ std::string ToText(const Interval& interval) {
 }
 
 std::string RateVerdict(const Arguments& arguments, const Measurement& measurement) {
-  if (WasRateKept(arguments, measurement)) {
-    return absl::StrCat("the rate of ", arguments.rate, "/s was kept\n");
+  const Limit limit = LimitOfRate(arguments, measurement);
+  if (limit != Limit::kNone) {
+    return absl::StrFormat(
+        "the rate of %d/s was NOT kept: of %d requests, %d were granted and %d dropped\n  %s\n",
+        arguments.rate, measurement.schedule.due, measurement.grants, measurement.schedule.dropped,
+        Explain(limit, arguments, measurement));
   }
-  const char* advice = "lower --rate";
-  if (measurement.client_cpu_s > 0.9 * measurement.elapsed_s) {
-    advice = "lockbench itself used a whole core: lower --rate, or run several";
-  } else if (measurement.schedule.due > measurement.start_delay.count + 1) {
-    advice = "lower --rate, or raise --in-flight";
-  }
-  return absl::StrFormat(
-      "the rate of %d/s was NOT kept: of %d cycles that were due, %d were completed, %d dropped "
-      "and %d unfinished; latencies exclude dropped and unfinished cycles; %s\n",
-      arguments.rate, measurement.schedule.due, measurement.Cycles(), measurement.schedule.dropped,
-      measurement.Unfinished(), advice);
+  const std::string load = absl::StrFormat("; the busiest name is busy about %.0f%% of the time",
+                                           100 * BusiestNameLoad(arguments, measurement));
+  return absl::StrCat("the rate of ", arguments.rate, "/s was kept",
+                      Competes(arguments.workload) ? load : "", "\n");
+}
+
+std::string CheckVerdict(const Arguments& arguments, const Measurement& measurement) {
+  const std::vector<std::string> failed = FailedChecks(arguments, measurement);
+  if (!failed.empty()) return absl::StrCat("the check FAILED: ", absl::StrJoin(failed, "; "), "\n");
+  return "the check passed\n";
 }
 
 }  // namespace lockd::lockbench

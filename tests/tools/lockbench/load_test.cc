@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cmath>
 #include <set>
@@ -56,6 +57,50 @@ TEST(Schedule, LastsForADayAtTheHighestRate) {
   EXPECT_EQ(schedule.CountsAt(24h).due, 864'000'000'001u);
 }
 
+TEST(Schedule, RandomArrivalsKeepTheRateAndTheCounts) {
+  Schedule schedule(1'000, 1s, Random(1));
+  uint64_t taken = 0;
+  for (; schedule.next() < 100s; ++taken) {
+    const Schedule::Time next = schedule.next();
+    ASSERT_EQ(schedule.CountsAt(next - 1ns).due, taken);
+    ASSERT_EQ(schedule.Take(next), next);
+  }
+  EXPECT_NEAR(static_cast<double>(taken), 100'000, 1'000);
+  const ScheduleCounts stalled = schedule.CountsAt(103s);
+  EXPECT_NEAR(static_cast<double>(stalled.dropped), 2'000, 10);
+  EXPECT_EQ(stalled.backlog, 1'000u);
+}
+
+// One name is an M/G/1 queue. By the Pollaczek-Khinchine formula, its mean wait is
+// rate x E[hold^2] / (2 x (1 - load)), and the share of the requests that wait is the load.
+TEST(Schedule, TheWaitsForOneNameAreThoseOfQueueingTheory) {
+  constexpr int kRequests = 400'000;
+  struct Row {
+    std::chrono::milliseconds hold_min;
+    std::chrono::milliseconds hold_max;
+    double mean_wait_s;
+  };
+  for (const Row& row : {Row{100ms, 100ms, 7 * 0.01 / 0.6}, Row{0ms, 200ms, 7 * 0.04 / 3 / 0.6}}) {
+    Arguments arguments;
+    arguments.hold_min = row.hold_min;
+    arguments.hold_max = row.hold_max;
+    KeyChooser chooser(arguments, 1);
+    Schedule schedule(7, 1s, Random(2));
+    Schedule::Time free_at{0};
+    std::chrono::duration<double> waits{0};
+    double waiters = 0;
+    for (int i = 0; i < kRequests; ++i) {
+      const Schedule::Time due = schedule.Take(schedule.next()).value();
+      const Schedule::Time granted = std::max(due, free_at);
+      waits += granted - due;
+      waiters += granted > due ? 1 : 0;
+      free_at = granted + chooser.DrawHold();
+    }
+    EXPECT_NEAR(waits.count() / kRequests, row.mean_wait_s, row.mean_wait_s * 0.03);
+    EXPECT_NEAR(waiters / kRequests, 0.7, 0.01);
+  }
+}
+
 TEST(Zipf, EachKeyComesAsOftenAsItsWeightSays) {
   constexpr uint64_t kKeys = 20;
   constexpr int kDraws = 200'000;
@@ -67,6 +112,7 @@ TEST(Zipf, EachKeyComesAsOftenAsItsWeightSays) {
     const auto weight = [&](uint64_t key) { return std::pow(key + 1, -exponent); };
     double total = 0;
     for (uint64_t key = 0; key < kKeys; ++key) total += weight(key);
+    EXPECT_NEAR(zipf.FirstShare() * total, 0.99, 0.01) << exponent;
     for (uint64_t key = 0; key < kKeys; ++key) {
       const double expected = kDraws * weight(key) / total;
       EXPECT_NEAR(counts[key], expected, 4 * std::sqrt(expected) + 1) << exponent << " " << key;

@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -17,6 +18,7 @@
 #include "tools/lockbench/latency_recorder.h"
 #include "tools/lockbench/report.h"
 #include "tools/lockbench/server_cost.h"
+#include "tools/lockbench/verdict.h"
 
 namespace lockd::lockbench {
 namespace {
@@ -84,6 +86,17 @@ TEST(LockbenchCommandLine, DefaultsFollowTheKindOfLoad) {
   EXPECT_EQ(Parsed({"--workload", "cached", "--in-flight", "3"}).connections, 1u);
 }
 
+TEST(LockbenchCommandLine, DefaultsFollowTheRateAndTheHold) {
+  const Arguments all = Parsed({"--rate", "500", "--hold", "1s..5s"});
+  EXPECT_EQ(all.in_flight, 1'024u + 2 * 1'500);
+  EXPECT_EQ(all.warmup, std::chrono::seconds(6));
+  EXPECT_EQ(all.client.session.ttl, SessionOptions().ttl);
+  EXPECT_EQ(Parsed({"--rate", "100000", "--hold", "5s"}).in_flight, kInFlightMax);
+  EXPECT_EQ(Parsed({"--rate", "500", "--hold", "5s", "--keys", "2000"}).in_flight, 2'000u);
+  EXPECT_EQ(Parsed({"--api", "a:1", "--hold", "9s"}).client.session.ttl, std::chrono::seconds(19));
+  EXPECT_TRUE(Parsed({"--max-p99", "50ms"}).check);
+}
+
 TEST(LockbenchCommandLine, ThreadsShareOneConnectionByDefault) {
   const Arguments all = Parsed({"--threads", "16"});
   EXPECT_EQ(all.in_flight, 16u);
@@ -128,7 +141,16 @@ TEST(LockbenchCommandLine, MistakesAreExplainedInOneLine) {
       {{"--zipf", "5"}, {"--zipf", "0.01..4"}},
       {{"--readers", "101"}, {"--readers", "0..100"}},
       {{"--locks-per-request", "129"}, {"--locks-per-request", "1..128"}},
+      {{"--hold", "5s..1s"}, {"--hold", "shorter hold first"}},
+      {{"--hold", "50..200ms"}, {"--hold", "50", "1ms..10m"}},
+      {{"--hold", "1s.."}, {"--hold", "1ms..10m"}},
+      {{"--ttl", "500ms"}, {"--ttl", "1s..1h"}},
+      {{"--rate", "5", "--arrivals", "poisson"}, {"--arrivals", "even, random"}},
       // Flags that contradict each other.
+      {{"--arrivals", "random"}, {"--arrivals needs --rate"}},
+      {{"--hold", "1s..10s"}, {"--hold", "--seconds"}},
+      {{"--api", "a:1", "--hold", "2s", "--ttl", "2s"}, {"--ttl", "not renewed"}},
+      {{"--workload", "idle", "--max-p99", "1s"}, {"--max-p99", "idle"}},
       {{"--backlog", "1s"}, {"--backlog needs --rate"}},
       {{"--zipf", "1", "--workload", "uncontended"}, {"--zipf", "uncontended"}},
       {{"--readers", "5", "--workload", "uncontended"}, {"--readers", "uncontended"}},
@@ -215,6 +237,19 @@ TEST(LatencyRecorder, SamplesBeyondTheCountersAreExactToo) {
   EXPECT_EQ(summary.p50_us, kFirstWithoutCounter);
   EXPECT_EQ(summary.p90_us, kFirstWithoutCounter + 30);
   EXPECT_EQ(summary.max_us, kFirstWithoutCounter + 30);
+}
+
+TEST(LatencyRecorder, ASampleCanCountManyTimes) {
+  LatencyRecorder recorder;
+  recorder.Record(1'000, 50);
+  recorder.Record(5'000'000'000, 49);
+  recorder.Record(6'000'000'000);
+  const LatencySummary summary = recorder.Summarize();
+  EXPECT_EQ(summary.p50_us, 1);
+  EXPECT_EQ(summary.p99_us, 5'000'000);
+  EXPECT_EQ(summary.max_us, 6'000'000);
+  recorder.Clear();
+  EXPECT_EQ(recorder.count(), 0u);
 }
 
 TEST(LatencyRecorder, ForgetsWhatIsCleared) {
@@ -398,13 +433,128 @@ TEST(LockbenchReport, SaysWhetherTheRateWasKept) {
     Measurement measurement;
     measurement.elapsed_s = 10;
     measurement.schedule = {.due = 10'000, .dropped = row.dropped};
-    measurement.release.count = row.completed;
+    measurement.grants = measurement.release.count = row.completed;
     measurement.errors = row.errors;
     const Json json = ToJson(arguments, measurement)["open_loop"];
     EXPECT_EQ(json["kept"], row.is_kept);
     EXPECT_EQ(json["unfinished"], row.unfinished);
     EXPECT_THAT(ToText(arguments, measurement),
                 HasSubstr(row.is_kept ? "1000/s was kept" : "1000/s was NOT kept"));
+  }
+}
+
+TEST(LockbenchReport, LatenciesHaveReadableUnits) {
+  const std::pair<int64_t, const char*> rows[] = {
+      {0, "0 us"},         {999, "999 us"},     {1'000, "1.00 ms"},    {9'996, "10.0 ms"},
+      {312'400, "312 ms"}, {999'600, "1.00 s"}, {4'700'000, "4.70 s"}, {600'000'000, "600 s"}};
+  for (const auto& [us, text] : rows) EXPECT_EQ(FormatLatency(us), text);
+}
+
+// ---- Verdicts
+
+// Returns ten seconds of an open loop, with commits of 1 ms.
+Measurement RunOf(const Arguments& arguments, uint64_t missing, uint64_t queued = 0) {
+  Measurement run;
+  run.elapsed_s = 10;
+  run.schedule.due = 10 * arguments.rate;
+  run.grants = run.release.count = run.schedule.due - missing;
+  run.release.p50_us = 1'000;
+  run.open = {.count = missing, .queued = queued};
+  run.schedule.backlog = missing - std::min(missing, arguments.in_flight);
+  return run;
+}
+
+TEST(LockbenchVerdict, NamesWhatLimitedTheRate) {
+  struct Row {
+    const char* flags;
+    uint64_t missing;
+    uint64_t queued;
+    Limit limit;
+  };
+  const std::vector<Row> rows = {
+      {"--rate 100 --hold 5s", 1, 0, Limit::kNone},
+      {"--rate 100 --hold 5s", 470, 0, Limit::kCluster},  // frozen for less than a hold
+      {"--rate 500 --hold 5s --in-flight 1024", 2'950, 0, Limit::kClients},
+      {"--rate 5000 --in-flight 1", 45'000, 0, Limit::kClients},
+      {"--rate 1000000", 8'000'000, 0, Limit::kCluster},
+      // A queue can be long by chance, but only while its name passes on.
+      {"--rate 7 --hold 100ms --workload contended", 10, 10, Limit::kNone},
+      {"--rate 7 --hold 100ms --workload contended", 10, 0, Limit::kCluster},
+      {"--rate 500 --hold 50ms --zipf 0.99", 1'500, 1'000, Limit::kName},
+      {"--rate 100 --hold 5s --zipf 0.99 --keys 100000", 250, 250, Limit::kName},
+      {"--rate 1000 --hold 1s --zipf 0.5 --keys 100000", 6, 6, Limit::kName},  // under 1% of all
+      {"--rate 5000 --workload contended", 40'000, 1'023, Limit::kName},       // by its hand-overs
+      {"--rate 500 --hold 50ms --readers 100", 1, 0, Limit::kNone},
+      {"--rate 500 --hold 50ms --readers 90", 1'000, 990, Limit::kName},
+      {"--rate 200 --hold 50ms --workload contended --keys 100 --locks-per-request 8", 900, 800,
+       Limit::kQueues},
+  };
+  for (const Row& row : rows) {
+    const Arguments arguments = Parsed(absl::StrSplit(row.flags, ' '));
+    const Measurement run = RunOf(arguments, row.missing, row.queued);
+    EXPECT_STREQ(NameOf(LimitOfRate(arguments, run)), NameOf(row.limit)) << row.flags;
+    EXPECT_EQ(absl::StrContains(RateVerdict(arguments, run), "the cluster was the limit"),
+              row.limit == Limit::kCluster);
+  }
+}
+
+TEST(LockbenchVerdict, DoesNotBlameTheClusterForItsOwnLackOfCpu) {
+  const Arguments arguments = Parsed({"--rate", "1000"});
+  Measurement late = RunOf(arguments, 900);
+  late.client_lag = std::chrono::seconds(1);
+  EXPECT_EQ(LimitOfRate(arguments, late), Limit::kLockbench);
+  Measurement busy = RunOf(arguments, 900);
+  busy.client_cpu_s = 9.5;
+  EXPECT_EQ(LimitOfRate(arguments, busy), Limit::kLockbench);
+}
+
+TEST(LockbenchVerdict, AShortPauseAtTheEndCountsOnlyIfTheClusterStaysDown) {
+  const Arguments arguments = Parsed({"--rate", "1000"});
+  Measurement run = RunOf(arguments, 500);
+  run.least_shortfall = 2;
+  EXPECT_EQ(LimitOfRate(arguments, run), Limit::kNone);
+  run.final_read = absl::UnavailableError("");
+  EXPECT_EQ(LimitOfRate(arguments, run), Limit::kCluster);
+}
+
+TEST(LockbenchVerdict, ADistantIdleClusterNeedsMoreClients) {
+  const Arguments arguments = Parsed({"--rate", "10000"});
+  Measurement run = RunOf(arguments, 49'000);
+  run.release.p50_us = 100'000;
+  run.server.cpu_s_per_1000 = 0.02;
+  EXPECT_EQ(LimitOfRate(arguments, run), Limit::kClients);
+}
+
+TEST(LockbenchVerdict, AnEarlierOutageIsNotBlamedOnAShortQueue) {
+  const Arguments arguments = Parsed({"--rate", "70", "--hold", "10ms", "--workload", "contended"});
+  Measurement run = RunOf(arguments, 200);
+  run.schedule.dropped = 198;
+  run.open = {.count = 2, .queued = 2};
+  EXPECT_EQ(LimitOfRate(arguments, run), Limit::kCluster);
+}
+
+TEST(LockbenchVerdict, EachFailureFailsTheCheck) {
+  const Arguments arguments = Parsed({"--rate", "100", "--max-p99", "50ms"});
+  Measurement healthy = RunOf(arguments, 0);
+  healthy.acquire.p99_us = 50'000;
+  EXPECT_THAT(ToText(arguments, healthy), HasSubstr("the check passed\n"));
+  const std::pair<void (*)(Measurement&), const char*> rows[] = {
+      {[](Measurement& run) { run.grants = 900; }, "the rate was not kept"},
+      {[](Measurement& run) { run.errors = 2; }, "2 cycles failed"},
+      {[](Measurement& run) { run.errors = run.lost_locks = 3; }, "3 locks were lost"},
+      {[](Measurement& run) { run.release.count = 0; }, "no cycle completed"},
+      {[](Measurement& run) { ++run.acquire.p99_us; }, "the p99 of acquires is above 50ms"},
+      {[](Measurement& run) { run.snapshot.emplace().acquire.p99_us = 60'000; },
+       "the p99 of acquires is above 50ms"},
+      {[](Measurement& run) { run.final_read = absl::UnavailableError(""); },
+       "the cluster was unavailable at the end"},
+      {[](Measurement& run) { run.was_interrupted = true; }, "the run was interrupted"}};
+  for (const auto& [spoil, why] : rows) {
+    Measurement run = healthy;
+    spoil(run);
+    EXPECT_THAT(FailedChecks(arguments, run), ElementsAre(why));
+    EXPECT_EQ(ToJson(arguments, run)["check"]["passed"], false);
+    EXPECT_THAT(FailedChecks(Parsed({"--rate", "100"}), run), ElementsAre());
   }
 }
 

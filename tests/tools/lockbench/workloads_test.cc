@@ -192,7 +192,7 @@ TEST_F(Workloads, TriesAndReadsHaveNoRelease) {
 TEST_F(Workloads, EachCycleOfAShortLivedProgramHasANewSession) {
   Process bench = StartBench(cluster_, {"--workload", "session", "--hold", "100ms", "--prefix",
                                         "mine/", "--seconds", "600"});
-  EXPECT_THAT(bench.AwaitError(" us, p99 "), HasSubstr("cycles/s, p50 "));
+  EXPECT_THAT(bench.AwaitError("s, p99 "), HasSubstr("cycles/s, p50 "));
   BlockingClient client(cluster_.client_options());
   std::set<SessionId> sessions;
   EXPECT_TRUE(Eventually([&] {
@@ -258,6 +258,7 @@ TEST(Outage, IsReportedIfItLastsToTheEnd) {
   cluster.Kill(0);
   bench.Signal(SIGINT);
   EXPECT_NE(bench.AwaitError("unavailable at the end"), "");
+  EXPECT_EQ(bench.Await(), 3);
 }
 
 TEST(Outage, TheTimelineShowsAKilledLeaderAndItsReturn) {
@@ -301,12 +302,12 @@ TEST(Outage, TheTimelineShowsAKilledLeaderAndItsReturn) {
 TEST(Outage, CachedThreadsThatWaitForADeadClusterEndOnCtrlC) {
   Cluster cluster(1);
   cluster.StartAllAlike();
-  Process bench =
-      StartBench(cluster, {"--workload", "cached", "--connections", "2", "--seconds", "600"});
+  Process bench = StartBench(
+      cluster, {"--workload", "cached", "--connections", "2", "--ttl", "1m", "--seconds", "600"});
   ASSERT_NE(bench.AwaitError("cycles/s"), "");
   cluster.Kill(0);
   bench.Signal(SIGINT);
-  EXPECT_EQ(bench.Await(milliseconds(25'000)), 0) << "before their sessions expire, after 30 s";
+  EXPECT_EQ(bench.Await(milliseconds(25'000)), 3) << "before their sessions expire";
 }
 
 }  // namespace

@@ -10,9 +10,9 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <cstdint>
-#include <deque>
+#include <functional>
 #include <memory>
-#include <optional>
+#include <queue>
 #include <span>
 #include <string>
 #include <utility>
@@ -31,7 +31,7 @@ namespace lockd::lockbench {
 class CycleLoad final : public Load {
  public:
   // Every lock name starts with `prefix`, which should be short and unique to this run.
-  CycleLoad(boost::asio::io_context& context, Client& client, const Arguments& arguments,
+  CycleLoad(boost::asio::io_context& context, Opener& opener, const Arguments& arguments,
             Meter& meter, std::string prefix, uint64_t seed);
   ~CycleLoad() override;
 
@@ -39,21 +39,21 @@ class CycleLoad final : public Load {
   void Start() override;
   void Stop(absl::AnyInvocable<void()> done) override;
   void RestartSchedule(Clock::time_point now) override;
-  [[nodiscard]] ScheduleCounts ScheduleCountsAt(Clock::time_point now) const override;
+  [[nodiscard]] uint64_t CyclesDueBy(Clock::time_point now) const override;
+  void CountOpenWork(Clock::time_point now, Measurement* measurement) override;
 
  private:
   class OpenLoop;
+  enum class Step : uint8_t { kNone, kAcquiring, kHolding, kReleasing };
   // The cycle that a logical client has in progress.
   struct Cycle {
+    Step step = Step::kNone;
     LockMode mode = LockMode::kExclusive;
     Clock::time_point due;   // in a closed loop, when the cycle started
     Clock::time_point sent;  // when the acquire, and later the release, was sent
+    DistributedLock lock{};  // only during a hold
   };
-  struct Hold {
-    uint32_t client;
-    Clock::time_point until;
-    DistributedLock lock;
-  };
+  using HoldEnd = std::pair<Clock::time_point, uint32_t>;  // with the client
   // These handlers are kept small, so that they add as little as possible to the client's own cost.
   struct OnAcquired {
     CycleLoad* load;
@@ -70,8 +70,12 @@ class CycleLoad final : public Load {
   void Acquire(uint32_t client, Clock::time_point due, Clock::time_point now);
   void AcquireSeveral(uint32_t client);
   void Acquired(uint32_t client, AcquireResult result);
-  void EnterInLedger(uint32_t client, const DistributedLock& lock, Clock::time_point now);
+  void EnterInLedger(uint32_t client, const DistributedLock& lock, Clock::time_point now,
+                     Clock::time_point until);
   void AwaitEndOfHold();
+  void EndHold(uint32_t client, Clock::time_point now);
+  // Returns how many acquires wait for a name that other clients are passing on.
+  [[nodiscard]] uint64_t CountQueued(Clock::time_point now);
   void Release(uint32_t client, DistributedLock& lock, Clock::time_point now);
   void Released(uint32_t client, ReleaseStatus status);
   void Fail(uint32_t client, const absl::Status& why);
@@ -80,17 +84,17 @@ class CycleLoad final : public Load {
   }
 
   const uint64_t locks_per_request_;
-  const Clock::duration hold_;
+  const bool are_keys_shared_;
   const std::string prefix_;
   Meter& meter_;
   KeyChooser chooser_;
   Sessions sessions_;
   std::unique_ptr<OpenLoop> open_loop_;  // only with --rate
-  std::optional<KeyLedger> ledger_;      // only if clients share keys
+  KeyLedger ledger_;
 
   std::vector<Cycle> cycles_;   // by client
   std::vector<uint64_t> keys_;  // the keys of each cycle in cycles_
-  std::deque<Hold> holds_;      // ordered by end time, because all holds are equally long
+  std::priority_queue<HoldEnd, std::vector<HoldEnd>, std::greater<>> hold_ends_;
   boost::asio::steady_timer hold_timer_;
   bool is_running_ = false;
 };

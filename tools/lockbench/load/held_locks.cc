@@ -1,24 +1,14 @@
 #include "tools/lockbench/load/held_locks.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "tools/lockbench/load/sessions.h"
 
 namespace lockd::lockbench {
-namespace {
 
-// Long, so that a node that is busy with so many locks does not lose them.
-constexpr std::chrono::minutes kHolderTtl{5};
-// They go soon when lockbench is interrupted or dies.
-constexpr std::chrono::seconds kHolderGrace{10};
-
-}  // namespace
-
-HeldLocks::HeldLocks(Client& client, uint64_t count, std::string prefix)
-    : client_(client), count_(count), prefix_(std::move(prefix)) {
+HeldLocks::HeldLocks(Opener& opener, uint64_t count, std::string prefix)
+    : opener_(opener), count_(count), prefix_(std::move(prefix)) {
   locks_.reserve(count);
 }
 
@@ -36,11 +26,7 @@ void HeldLocks::Finish(const absl::Status& status) {
 }
 
 void HeldLocks::OpenNext() {
-  SessionOptions options;
-  options.owner_id = "lockbench-held";
-  options.ttl = kHolderTtl;
-  options.grace = kHolderGrace;
-  client_.OpenSession(options, [this](absl::StatusOr<Session> session) {
+  opener_.Open([this](absl::StatusOr<Session> session) {
     if (!acquired_) return;
     if (!session.ok()) {
       Finish(session.status());
@@ -73,6 +59,13 @@ void HeldLocks::OnAcquired(AcquireResult result) {
     OpenNext();
   } else {
     AcquireMore();
+  }
+}
+
+void HeldLocks::CountLosses(Meter::Time now, Meter& meter) const {
+  for (uint64_t first = 0; first < locks_.size(); first += kLocksPerSession) {
+    const absl::Status status = locks_[first].ToStatus();
+    if (!status.ok()) meter.Lost(now, status, std::min(kLocksPerSession, locks_.size() - first));
   }
 }
 

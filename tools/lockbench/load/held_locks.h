@@ -16,15 +16,19 @@
 #include <lockd/session.h>
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
+#include "tools/lockbench/load/sessions.h"
+#include "tools/lockbench/measure/meter.h"
 
 namespace lockd::lockbench {
 
 class HeldLocks {
  public:
-  HeldLocks(Client& client, uint64_t count, std::string prefix);
+  HeldLocks(Opener& opener, uint64_t count, std::string prefix);
 
   // Acquires all of them. `done` gets the first error.
   void Acquire(absl::AnyInvocable<void(absl::Status)> done);
+  // Reports the locks of the sessions that have ended.
+  void CountLosses(Meter::Time now, Meter& meter) const;
   // Closes the sessions, which frees the locks.
   void Close(absl::AnyInvocable<void()> done);
 
@@ -42,7 +46,7 @@ class HeldLocks {
   void OnAcquired(AcquireResult result);
   void Finish(const absl::Status& status);
 
-  Client& client_;
+  Opener& opener_;
   const uint64_t count_;
   const std::string prefix_;
   std::vector<Session> sessions_;

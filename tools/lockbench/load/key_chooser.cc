@@ -10,6 +10,8 @@ KeyChooser::KeyChooser(const Arguments& arguments, uint64_t seed)
       keys_(arguments.keys),
       clients_(arguments.in_flight),
       readers_percent_(arguments.readers_percent),
+      hold_min_(arguments.hold_min),
+      hold_max_(arguments.hold_max),
       random_(seed) {
   if (arguments.zipf > 0) zipf_.emplace(keys_, arguments.zipf);
 }
@@ -40,6 +42,12 @@ void KeyChooser::DrawKeys(uint32_t client, std::span<uint64_t> keys) {
 LockMode KeyChooser::DrawMode() {
   const bool reads = readers_percent_ > 0 && random_.Chance(readers_percent_, 100);
   return reads ? LockMode::kShared : LockMode::kExclusive;
+}
+
+std::chrono::nanoseconds KeyChooser::DrawHold() {
+  if (hold_min_ == hold_max_) return hold_min_;
+  const auto span = static_cast<uint64_t>((hold_max_ - hold_min_).count());
+  return hold_min_ + std::chrono::nanoseconds(random_.Between(0, span));
 }
 
 std::string LockName(const std::string& prefix, uint64_t key) {

@@ -1,4 +1,4 @@
-// KeyChooser: picks the keys and the mode of each cycle. A key is a number, and a lock name is a
+// KeyChooser: picks the keys, mode and hold of each cycle. A key is a number, and a lock name is a
 // prefix followed by a key.
 //
 // If the clients compete, each draws from all keys. Otherwise client c of n uses the keys c, c + n,
@@ -8,6 +8,7 @@
 #ifndef LOCKD_TOOLS_LOCKBENCH_LOAD_KEY_CHOOSER_H_
 #define LOCKD_TOOLS_LOCKBENCH_LOAD_KEY_CHOOSER_H_
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -28,12 +29,15 @@ class KeyChooser {
   // Fills `keys` with distinct keys. A duplicate is replaced by the client's next key.
   void DrawKeys(uint32_t client, std::span<uint64_t> keys);
   [[nodiscard]] LockMode DrawMode();
+  [[nodiscard]] std::chrono::nanoseconds DrawHold();
 
  private:
   const bool are_keys_shared_;
   const uint64_t keys_;
   const uint64_t clients_;
   const uint64_t readers_percent_;
+  const std::chrono::nanoseconds hold_min_;
+  const std::chrono::nanoseconds hold_max_;
   std::optional<Zipf> zipf_;
   Random random_;
 };

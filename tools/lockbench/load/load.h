@@ -7,10 +7,11 @@
 #define LOCKD_TOOLS_LOCKBENCH_LOAD_LOAD_H_
 
 #include <chrono>
+#include <cstdint>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "tools/lockbench/load/schedule.h"
+#include "tools/lockbench/measure/measurement.h"
 
 namespace lockd::lockbench {
 
@@ -30,9 +31,9 @@ class Load {
   // Restarts the schedule at `now`, so that the measurement does not inherit the backlog of the
   // warm-up. Does nothing in a closed loop, which has no schedule.
   virtual void RestartSchedule(Clock::time_point /*now*/) {}
-  [[nodiscard]] virtual ScheduleCounts ScheduleCountsAt(Clock::time_point /*now*/) const {
-    return {};
-  }
+  [[nodiscard]] virtual uint64_t CyclesDueBy(Clock::time_point /*now*/) const { return 0; }
+  // Reports the unfinished work at the end of the measurement, to the meter and in `measurement`.
+  virtual void CountOpenWork(Clock::time_point /*now*/, Measurement* /*measurement*/) {}
 };
 
 }  // namespace lockd::lockbench

@@ -3,6 +3,7 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <utility>
@@ -29,10 +30,12 @@ class LibraryProgram final : public Program {
     result_ = client().Acquire(name, {.wait = kTry}, stop_);
     return result_.ToStatus();
   }
+  [[nodiscard]] bool IsHeld() const override { return result_.lock.held(); }
   absl::Status Release() override {
+    const bool was_held = result_.lock.held();
     result_.lock.Reset();
     client_.reset();
-    return absl::OkStatus();
+    return was_held ? absl::OkStatus() : absl::AbortedError("the lock was lost");
   }
   absl::Status Read(const std::string& name) override {
     return client().GetLockOrStop(name, {}, stop_).status();
@@ -49,9 +52,8 @@ class LibraryProgram final : public Program {
 
 class HttpProgram final : public Program {
  public:
-  // A TTL above the default costs another commit, so only long holds get one.
-  HttpProgram(HostPort address, std::chrono::milliseconds hold)
-      : address_(std::move(address)), ttl_ms_(hold <= std::chrono::seconds(1) ? 10'000 : 30'000) {}
+  HttpProgram(HostPort address, std::chrono::milliseconds ttl)
+      : address_(std::move(address)), ttl_ms_(ttl.count()) {}
 
   absl::Status Acquire(const std::string& name) override {
     const nlohmann::json request = {{"name", EscapeName(name)},
@@ -95,6 +97,7 @@ class HttpProgram final : public Program {
     }
     if (*status == 200 || *status == 201) return absl::OkStatus();
     if (*status == 409) return absl::AlreadyExistsError("the lock is busy");
+    if (*status == 410) return absl::AbortedError("the lock was lost");
     stream_.reset();  // the node may close the connection after an error
     return {*status == 401 || *status == 403 ? absl::StatusCode::kPermissionDenied
                                              : absl::StatusCode::kUnavailable,
@@ -120,7 +123,7 @@ class HttpProgram final : public Program {
   }
 
   const HostPort address_;
-  const int ttl_ms_;
+  const int64_t ttl_ms_;
   std::optional<Tcp::iostream> stream_;
   std::string body_;  // of the last response
 };
@@ -131,8 +134,8 @@ std::unique_ptr<Program> NewLibraryProgram(ClientOptions options, std::stop_toke
   return std::make_unique<LibraryProgram>(std::move(options), std::move(stop));
 }
 
-std::unique_ptr<Program> NewHttpProgram(HostPort address, std::chrono::milliseconds hold) {
-  return std::make_unique<HttpProgram>(std::move(address), hold);
+std::unique_ptr<Program> NewHttpProgram(HostPort address, std::chrono::milliseconds ttl) {
+  return std::make_unique<HttpProgram>(std::move(address), ttl);
 }
 
 }  // namespace lockd::lockbench

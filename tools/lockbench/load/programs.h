@@ -22,6 +22,9 @@ class Program {
 
   // Does not wait for the lock. Returns AlreadyExists if it is busy.
   virtual absl::Status Acquire(const std::string& name) = 0;
+  // Returns false if the lock is known to be lost.
+  [[nodiscard]] virtual bool IsHeld() const { return true; }
+  // Returns Aborted if the lock was lost.
   virtual absl::Status Release() = 0;
   virtual absl::Status Read(const std::string& name) = 0;
 };
@@ -32,7 +35,7 @@ class Program {
                                                          std::stop_token stop);
 // Uses the HTTP API on one connection, which it dials again after a failure.
 [[nodiscard]] std::unique_ptr<Program> NewHttpProgram(HostPort address,
-                                                      std::chrono::milliseconds hold);
+                                                      std::chrono::milliseconds ttl);
 
 }  // namespace lockd::lockbench
 

@@ -1,5 +1,6 @@
 // Schedule: the start times of the cycles of an open loop. Cycle n is due n / rate seconds after
-// the start, regardless of what happens to other cycles.
+// the start, regardless of what happens to other cycles. With random arrivals, each cycle that is
+// taken shifts all later ones, so that the intervals are exponentially distributed.
 //
 // Cycles that are due but not yet taken form the backlog, which is stored as a range of numbers. A
 // cycle is dropped after waiting in it for longer than `backlog`.
@@ -14,18 +15,26 @@
 #include <cstdint>
 #include <optional>
 
+#include "protocol/base/random.h"
+
 namespace lockd::lockbench {
 
 struct ScheduleCounts {
   uint64_t due = 0;
   uint64_t dropped = 0;
+  uint64_t backlog = 0;
 };
 
 class Schedule {
  public:
   using Time = std::chrono::nanoseconds;
 
-  Schedule(uint64_t rate, Time backlog) : rate_(rate), backlog_(backlog) {}
+  // With `random`, the cycles arrive as a Poisson process.
+  Schedule(uint64_t rate, Time backlog, std::optional<Random> random = std::nullopt)
+      : rate_(rate), backlog_(backlog), random_(random) {}
+
+  // Forgets the backlog and the counts. The next cycle is due at time zero.
+  void Restart() { *this = Schedule(rate_, backlog_, random_); }
 
   // Removes the oldest cycle from the backlog and returns its due time, or nullopt if there is
   // none.
@@ -35,11 +44,14 @@ class Schedule {
   [[nodiscard]] ScheduleCounts CountsAt(Time now) const;
 
  private:
+  [[nodiscard]] Time shift() const { return std::chrono::duration_cast<Time>(shift_); }
   [[nodiscard]] uint64_t DueBy(Time time) const;
   [[nodiscard]] uint64_t TooOldAt(Time now) const;
 
   uint64_t rate_;
   Time backlog_;
+  std::optional<Random> random_;
+  std::chrono::duration<double, std::nano> shift_{0};
   uint64_t next_ = 0;
   uint64_t dropped_ = 0;
 };

@@ -1,5 +1,6 @@
 #include "tools/lockbench/load/sessions.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -10,16 +11,24 @@ namespace {
 
 // The most sessions that are opened concurrently. More would only queue in the server.
 constexpr size_t kOpeningMax = 64;
-// The TTL is long so that keep-alives do not affect the measurement.
-constexpr std::chrono::seconds kTtl{30};
 
 }  // namespace
 
-SessionOptions LoadSessionOptions() {
-  SessionOptions options;
-  options.owner_id = "lockbench";
-  options.ttl = kTtl;
-  return options;
+void Opener::Open(absl::AnyInvocable<void(absl::StatusOr<Session>)> done) {
+  client_.OpenSession(options_, [this, before = opened_,
+                                 done = std::move(done)](absl::StatusOr<Session> session) mutable {
+    if (session.ok()) {
+      ++opened_;
+    } else if (absl::IsUnavailable(session.status()) && opened_ > before) {
+      return Open(std::move(done));
+    } else if (opened_ > 0) {
+      session =
+          absl::Status(session.status().code(),
+                       absl::StrCat("only ", opened_,
+                                    " sessions could be opened: ", session.status().message()));
+    }
+    done(std::move(session));
+  });
 }
 
 void CloseAll(const std::vector<Session>& sessions, absl::AnyInvocable<void()> done) {
@@ -36,22 +45,24 @@ void CloseAll(const std::vector<Session>& sessions, absl::AnyInvocable<void()> d
   }
 }
 
-Sessions::Sessions(boost::asio::io_context& context, Client& client, size_t count,
+Sessions::Sessions(boost::asio::io_context& context, Opener& opener, size_t count,
                    absl::AnyInvocable<void(uint32_t)> rested)
-    : client_(client), rested_(std::move(rested)), connections_(count), rest_timer_(context) {}
+    : opener_(opener), rested_(std::move(rested)), connections_(count), rest_timer_(context) {}
 
 void Sessions::Open(absl::AnyInvocable<void(absl::Status)> done) {
   opened_ = std::move(done);
   OpenNext();
 }
 
+// The first opens are few, so that one succeeds even on a busy machine.
 void Sessions::OpenNext() {
-  while (next_to_open_ - open_ < kOpeningMax && next_to_open_ < connections_.size()) {
+  while (next_to_open_ - open_ < std::min(kOpeningMax, open_ + 1) &&
+         next_to_open_ < connections_.size()) {
     Connection& connection = connections_[next_to_open_++];
-    client_.OpenSession(LoadSessionOptions(), [this, &connection](absl::StatusOr<Session> session) {
+    opener_.Open([this, &connection](absl::StatusOr<Session> session) {
       if (!opened_) return;  // an earlier open has failed
       if (!session.ok()) {
-        std::exchange(opened_, nullptr)(Explained(session.status()));
+        std::exchange(opened_, nullptr)(session.status());
         return;
       }
       connection.session = *std::move(session);
@@ -60,15 +71,6 @@ void Sessions::OpenNext() {
       if (open_ == connections_.size()) std::exchange(opened_, nullptr)(absl::OkStatus());
     });
   }
-}
-
-absl::Status Sessions::Explained(const absl::Status& failure) const {
-  if (open_ == 0) return failure;
-  return {failure.code(),
-          absl::StrCat("only ", open_, " of ", connections_.size(),
-                       " sessions could be opened: ", failure.message(),
-                       "; check ulimit -n and --client-connections-max of the nodes, and the "
-                       "setting sessions_max")};
 }
 
 void Sessions::Close(absl::AnyInvocable<void()> done) {
@@ -108,7 +110,7 @@ void Sessions::WakeUp(Connection& connection) {
     return;
   }
   connection.is_opening = true;
-  client_.OpenSession(LoadSessionOptions(), [this, &connection](absl::StatusOr<Session> session) {
+  opener_.Open([this, &connection](absl::StatusOr<Session> session) {
     connection.is_opening = false;
     if (is_closed_) return;
     if (session.ok()) connection.session = *std::move(session);

@@ -12,25 +12,42 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include <lockd/client.h>
 #include <lockd/session.h>
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 
 namespace lockd::lockbench {
 
 inline constexpr std::chrono::milliseconds kRestAfterFailure{20};
 
-[[nodiscard]] SessionOptions LoadSessionOptions();
 // Closes the sessions, and then calls `done`. Their handlers must all run on the loop.
 void CloseAll(const std::vector<Session>& sessions, absl::AnyInvocable<void()> done);
+
+// Opens many sessions. If the machine is busy, some opens time out behind the others. So an open is
+// repeated if any other has succeeded meanwhile.
+class Opener {
+ public:
+  // `client` must outlive this object.
+  Opener(Client& client, SessionOptions options) : client_(client), options_(std::move(options)) {}
+
+  void Open(absl::AnyInvocable<void(absl::StatusOr<Session>)> done);
+  [[nodiscard]] const SessionOptions& options() const { return options_; }
+
+ private:
+  Client& client_;
+  const SessionOptions options_;
+  uint64_t opened_ = 0;
+};
 
 class Sessions {
  public:
   // `rested` is called for a client whose rest is over.
-  Sessions(boost::asio::io_context& context, Client& client, size_t count,
+  Sessions(boost::asio::io_context& context, Opener& opener, size_t count,
            absl::AnyInvocable<void(uint32_t client)> rested);
 
   // Opens all sessions. `done` receives OK or the first error.
@@ -54,11 +71,10 @@ class Sessions {
     return client % static_cast<uint32_t>(connections_.size());
   }
   void OpenNext();
-  [[nodiscard]] absl::Status Explained(const absl::Status& failure) const;
   void WakeUpLater();
   void WakeUp(Connection& connection);
 
-  Client& client_;
+  Opener& opener_;
   absl::AnyInvocable<void(uint32_t)> rested_;
   std::vector<Connection> connections_;
   boost::asio::steady_timer rest_timer_;

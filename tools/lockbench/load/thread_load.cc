@@ -16,11 +16,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kReportEvery{5};
 constexpr std::chrono::milliseconds kCollectEvery{10};
-
-ClientOptions WithLoadSession(ClientOptions options) {
-  options.session = LoadSessionOptions();
-  return options;
-}
+constexpr std::chrono::milliseconds kCheckHoldEvery{100};
 
 template <typename Lock>
 absl::Status TryToLock(Lock& lock) {
@@ -52,6 +48,8 @@ class ThreadLoad::Acquired {
     }
     return result_.ToStatus();
   }
+  // NOLINTNEXTLINE(readability-identifier-naming): as in a mutex
+  [[nodiscard]] bool held() const { return result_.lock.held(); }
   void unlock() { result_.lock.Reset(); }  // NOLINT(readability-identifier-naming): as in a mutex
 
  private:
@@ -74,10 +72,16 @@ class ThreadLoad::ProgramCycle {
     program_.Release().IgnoreError();
     return absl::AbortedError("a try was granted, so the lock's holder has lost it");
   }
+  // NOLINTNEXTLINE(readability-identifier-naming): as in a mutex
+  [[nodiscard]] bool held() { return was_held_ = program_.IsHeld(); }
   void unlock() {  // NOLINT(readability-identifier-naming): as in a mutex
     if (IsOneCall(workload_)) return;
     absl::Status status = program_.Release();
-    if (!status.ok()) sections_.failures.push_back(std::move(status));
+    if (absl::IsAborted(status)) {
+      if (was_held_) ++sections_.lost_locks;  // Otherwise it is counted already.
+    } else if (!status.ok()) {
+      sections_.failures.push_back(std::move(status));
+    }
   }
 
  private:
@@ -85,6 +89,7 @@ class ThreadLoad::ProgramCycle {
   Program& program_;
   const std::string name_;
   Sections& sections_;
+  bool was_held_ = true;
 };
 
 ThreadLoad::ThreadLoad(boost::asio::io_context& context, const Arguments& arguments, Meter& meter,
@@ -94,8 +99,9 @@ ThreadLoad::ThreadLoad(boost::asio::io_context& context, const Arguments& argume
       meter_(meter),
       prefix_(std::move(prefix)),
       seed_(seed),
-      client_(WithLoadSession(arguments.client)),
+      client_(arguments.client),
       resources_(std::min(arguments.keys, KeyLedger::kKeysMax)),
+      workers_(arguments.threads),
       collect_timer_(context) {}
 
 ThreadLoad::~ThreadLoad() {
@@ -124,7 +130,7 @@ void ThreadLoad::Open(absl::AnyInvocable<void(absl::Status)> done) {
     return;
   }
   while (sessions_.size() < arguments_.connections) {
-    absl::StatusOr<BlockingSession> session = client_.OpenSession(LoadSessionOptions());
+    absl::StatusOr<BlockingSession> session = client_.OpenSession(arguments_.client.session);
     if (!session.ok()) {
       done(session.status());
       return;
@@ -166,6 +172,16 @@ void ThreadLoad::Stop(absl::AnyInvocable<void()> done) {
   }
 }
 
+void ThreadLoad::CountOpenWork(Clock::time_point now, Measurement* measurement) {
+  for (const Worker& worker : workers_) {
+    const Clock::time_point since = worker.waiting_since.load(std::memory_order_relaxed);
+    if (since > now) continue;
+    meter_.NotGranted(now - since);
+    ++measurement->open.count;
+    measurement->open.oldest = std::max(measurement->open.oldest, now - since);
+  }
+}
+
 void ThreadLoad::CollectLater() {
   collect_timer_.expires_after(kCollectEvery);
   collect_timer_.async_wait([this](const boost::system::error_code& error) {
@@ -183,8 +199,13 @@ void ThreadLoad::CollectLater() {
 
 template <typename Lock, typename OnGrant>
 Load::Clock::time_point ThreadLoad::RunCycle(Lock& lock, uint64_t key, Clock::time_point began,
-                                             Sections& sections, OnGrant on_grant) {
-  if (absl::Status locked = TryToLock(lock); !locked.ok()) {
+                                             Clock::duration hold, Worker& worker,
+                                             OnGrant on_grant) {
+  Sections& sections = worker.sections;
+  worker.waiting_since.store(began, std::memory_order_relaxed);
+  absl::Status locked = TryToLock(lock);
+  worker.waiting_since.store(Clock::time_point::max(), std::memory_order_relaxed);
+  if (!locked.ok()) {
     sections.failures.push_back(std::move(locked));
     Pause(kRestAfterFailure);
     return Clock::now();
@@ -192,23 +213,27 @@ Load::Clock::time_point ThreadLoad::RunCycle(Lock& lock, uint64_t key, Clock::ti
   const Clock::time_point granted = Clock::now();
   on_grant();
   Resource* const resource = key < resources_.size() ? &resources_[key] : nullptr;
-  Hold(resource, sections);
-  const Clock::time_point done = arguments_.hold.count() > 0 ? Clock::now() : granted;
+  const bool was_kept = Hold(
+      resource, hold, [&lock] { return lock.held(); }, sections);
+  const Clock::time_point done = hold.count() > 0 ? Clock::now() : granted;
   if (resource != nullptr && arguments_.workload == Workload::kContended) {
     const Clock::time_point released = resource->released.exchange(done);
     if (released > began) sections.hand_overs.push_back(granted - released);
   }
-  const size_t failures = sections.failures.size();
+  const size_t errors = sections.failures.size() + sections.lost_locks;
+  if (!was_kept) ++sections.lost_locks;
   lock.unlock();
   const Clock::time_point ended = Clock::now();
-  if (sections.failures.size() == failures) sections.Add(granted - began, ended - done);
+  if (sections.failures.size() + sections.lost_locks == errors)
+    sections.Add(granted - began, ended - done);
   return ended;
 }
 
 std::unique_ptr<Program> ThreadLoad::NewProgram(uint32_t client) const {
   if (!arguments_.api.empty())
-    return NewHttpProgram(arguments_.api[client % arguments_.api.size()], arguments_.hold);
-  return NewLibraryProgram(WithLoadSession(arguments_.client), stop_acquires_.get_token());
+    return NewHttpProgram(arguments_.api[client % arguments_.api.size()],
+                          arguments_.client.session.ttl);
+  return NewLibraryProgram(arguments_.client, stop_acquires_.get_token());
 }
 
 void ThreadLoad::Work(uint32_t client) {
@@ -216,26 +241,28 @@ void ThreadLoad::Work(uint32_t client) {
       HasPrograms(arguments_.workload) ? NewProgram(client) : nullptr;
   KeyChooser chooser(arguments_, seed_ + client);
   const uint64_t session = client % arguments_.connections;
-  Sections sections;
+  Worker& worker = workers_[client];
+  Sections& sections = worker.sections;
   Clock::time_point now = Clock::now();
   Clock::time_point report_at = now + kReportEvery;
   while (is_running_.load(std::memory_order_relaxed)) {
     const uint64_t key = chooser.DrawKey(client);
+    const Clock::duration hold = chooser.DrawHold();
     if (arguments_.workload == Workload::kCached) {
       Cached& cached = cached_[session * arguments_.keys + key];
-      now = RunCycle(cached.lock, key, now, sections, [&] {
+      now = RunCycle(cached.lock, key, now, hold, worker, [&] {
         const FencingToken token = cached.lock.token();
         if (std::exchange(cached.token, token) != token) ++sections.grants;
       });
     } else if (program != nullptr) {
       ProgramCycle cycle(arguments_.workload, *program, LockName(prefix_, key), sections);
-      now = RunCycle(cycle, key, now, sections, [] {});
+      now = RunCycle(cycle, key, now, hold, worker, [] {});
     } else if (arguments_.uses_acquire) {
       Acquired acquired(*this, LockName(prefix_, key));
-      now = RunCycle(acquired, key, now, sections, [] {});
+      now = RunCycle(acquired, key, now, hold, worker, [] {});
     } else {
       Lockable lockable(sessions_[session], LockName(prefix_, key));
-      now = RunCycle(lockable, key, now, sections, [] {});
+      now = RunCycle(lockable, key, now, hold, worker, [] {});
     }
     if (now < report_at) continue;
     const MutexLock lock(&mutex_);
@@ -245,13 +272,22 @@ void ThreadLoad::Work(uint32_t client) {
   }
 }
 
-void ThreadLoad::Hold(Resource* resource, Sections& sections) {
+bool ThreadLoad::Hold(Resource* resource, Clock::duration time, absl::FunctionRef<bool()> is_held,
+                      Sections& sections) {
   const bool is_shared =
       resource != nullptr && resource->users.fetch_add(1, std::memory_order_relaxed) > 0;
-  if (arguments_.hold.count() > 0) Pause(arguments_.hold);
+  bool was_kept = true;
+  if (time.count() > 0) {
+    const Clock::time_point until = Clock::now() + time;
+    do {
+      Pause(std::min<Clock::duration>(until - Clock::now(), kCheckHoldEvery));
+      was_kept = is_held();
+    } while (was_kept && is_running_ && Clock::now() < until);
+  }
   if (resource != nullptr) resource->users.fetch_sub(1, std::memory_order_relaxed);
   // An overlap is no violation if the earlier holder may have lost its session.
   if (is_shared && is_running_ && AreAllSessionsAlive()) ++sections.two_owners;
+  return was_kept;
 }
 
 void ThreadLoad::Pause(Clock::duration time) {

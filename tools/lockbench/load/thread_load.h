@@ -23,6 +23,7 @@
 
 #include <lockd/blocking_client.h>
 #include <lockd/cached_lock.h>
+#include "absl/functional/function_ref.h"
 #include "protocol/base/mutex.h"
 #include "tools/lockbench/arguments.h"
 #include "tools/lockbench/load/load.h"
@@ -40,6 +41,7 @@ class ThreadLoad final : public Load {
   void Open(absl::AnyInvocable<void(absl::Status)> done) override;  // blocks the loop
   void Start() override;
   void Stop(absl::AnyInvocable<void()> done) override;
+  void CountOpenWork(Clock::time_point now, Measurement* measurement) override;
 
  private:
   // One session's lock for one key. Only the thread in the critical section accesses `token`.
@@ -56,15 +58,22 @@ class ThreadLoad final : public Load {
     std::atomic<Clock::time_point> released{};  // only in the workload kContended
   };
 
+  // The state of one thread. The loop reads only `waiting_since`.
+  struct alignas(64) Worker {
+    std::atomic<Clock::time_point> waiting_since{Clock::time_point::max()};
+    Sections sections;
+  };
+
   void CollectLater() ABSL_LOCKS_EXCLUDED(mutex_);
   [[nodiscard]] std::unique_ptr<Program> NewProgram(uint32_t client) const;
   void Work(uint32_t client) ABSL_LOCKS_EXCLUDED(mutex_);
   // Locks, calls `on_grant`, holds and unlocks. Returns the time at which the cycle ended.
   template <typename Lock, typename OnGrant>
-  Clock::time_point RunCycle(Lock& lock, uint64_t key, Clock::time_point began, Sections& sections,
-                             OnGrant on_grant);
-  // `resource` is null for a key that is not tracked.
-  void Hold(Resource* resource, Sections& sections);
+  Clock::time_point RunCycle(Lock& lock, uint64_t key, Clock::time_point began,
+                             Clock::duration hold, Worker& worker, OnGrant on_grant);
+  // `resource` is null for a key that is not tracked. Ends early, and returns false, if the lock is lost.
+  [[nodiscard]] bool Hold(Resource* resource, Clock::duration time,
+                          absl::FunctionRef<bool()> is_held, Sections& sections);
   // Waits for `time`, or until the load is stopped.
   void Pause(Clock::duration time) ABSL_LOCKS_EXCLUDED(mutex_);
   [[nodiscard]] bool AreAllSessionsAlive() const;
@@ -83,6 +92,7 @@ class ThreadLoad final : public Load {
   std::stop_source stop_acquires_;
   std::deque<Cached> cached_;        // by session, then by key
   std::vector<Resource> resources_;  // by key, for the first KeyLedger::kKeysMax keys
+  std::vector<Worker> workers_;
   boost::asio::steady_timer collect_timer_;
   std::atomic<bool> is_running_{false};
   Mutex mutex_;  // also keeps Pause from missing the stop notification

@@ -30,8 +30,7 @@ double Zipf::RankAt(double area) const {
 // Weight(rank). A point is accepted if it falls into a part of the strip with exactly that area.
 uint64_t Zipf::Draw(Random& random) const {
   for (;;) {
-    const double uniform = static_cast<double>(random.Next() >> 11) * 0x1p-53;
-    const double area = area_from_ + uniform * (area_to_ - area_from_);
+    const double area = area_from_ + UniformDraw(random) * (area_to_ - area_from_);
     const double rank = std::clamp(std::round(RankAt(area)), 1.0, keys_);
     if (area >= Area(rank + 0.5) - Weight(rank)) return static_cast<uint64_t>(rank) - 1;
   }

@@ -13,11 +13,18 @@
 
 namespace lockd::lockbench {
 
+// Returns a number from 0 up to, but excluding, 1.
+[[nodiscard]] inline double UniformDraw(Random& random) {
+  return static_cast<double>(random.Next() >> 11) * 0x1p-53;
+}
+
 class Zipf {
  public:
   Zipf(uint64_t keys, double exponent);  // requires keys >= 1 and exponent > 0
 
   [[nodiscard]] uint64_t Draw(Random& random) const;
+  // Returns the probability of key 0, which is at most 2% too low.
+  [[nodiscard]] double FirstShare() const { return 1 / (area_to_ - area_from_); }
 
  private:
   [[nodiscard]] double Weight(double rank) const;

@@ -32,11 +32,11 @@ bool KeyLedger::IsOvertaken(Keys keys, LockMode mode, FencingToken token) const 
   return LastConflicting(keys, mode).token > token;
 }
 
-void KeyLedger::Release(Keys keys, LockMode mode, Time now) {
+void KeyLedger::Release(Keys keys, LockMode mode, Time at) {
   for (const uint64_t key : keys) {
     if (key >= keys_.size()) continue;
-    keys_[key].of_all.release = now;
-    if (mode != LockMode::kShared) keys_[key].of_writers.release = now;
+    keys_[key].of_all.release = std::max(keys_[key].of_all.release, at);
+    if (mode != LockMode::kShared) keys_[key].of_writers.release = at;
   }
 }
 

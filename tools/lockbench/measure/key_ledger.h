@@ -33,7 +33,8 @@ class KeyLedger {
   [[nodiscard]] bool Grant(Keys keys, LockMode mode, FencingToken token);
   // Returns true if a newer conflicting grant was recorded. Call it for a hold that is still held.
   [[nodiscard]] bool IsOvertaken(Keys keys, LockMode mode, FencingToken token) const;
-  void Release(Keys keys, LockMode mode, Time now);
+  // Records when a hold has ended, or is planned to end. The latest time counts.
+  void Release(Keys keys, LockMode mode, Time at);
   // Returns the time of the last release of a hold on `keys` that conflicts with `mode`, or the
   // clock's epoch if there was none.
   [[nodiscard]] Time LastConflictingRelease(Keys keys, LockMode mode) const;

@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "tools/lockbench/arguments.h"
+#include "absl/status/status.h"
 #include "tools/lockbench/latency_recorder.h"
 #include "tools/lockbench/load/schedule.h"
 #include "tools/lockbench/measure/timeline.h"
@@ -26,13 +26,26 @@ struct SnapshotMeasurement {
   LatencySummary release;
 };
 
+// The acquires that were due, but not granted, at the end of the measurement.
+struct OpenRequests {
+  uint64_t count = 0;   // includes the backlog
+  uint64_t queued = 0;  // those that wait for another client of the load
+  std::chrono::nanoseconds oldest{0};
+};
+
 struct Measurement {
   double elapsed_s = 0;
   uint64_t errors = 0;
   std::string first_error;
   uint64_t two_owners = 0;  // included in `errors`
+  uint64_t lost_locks = 0;  // likewise
+  uint64_t grants = 0;
+  OpenRequests open;
+  bool was_interrupted = false;
+  absl::Status final_read;  // an error if the cluster did not serve after the measurement
   // The operations that completed while no snapshot was being taken. Each cycle ends with a
-  // release, so `release.count` is the number of those cycles.
+  // release, so `release.count` is the number of those cycles. `acquire` also has the ages of the
+  // requests that were dropped or still open.
   LatencySummary acquire;
   LatencySummary release;
   // Empty if no snapshot was requested or a node failed to take one. After such a failure, the
@@ -47,6 +60,8 @@ struct Measurement {
   LatencySummary read_acquire;
   LatencySummary write_acquire;
   ScheduleCounts schedule;
+  // How close the grants came to the schedule, shortly before the end.
+  uint64_t least_shortfall = UINT64_MAX;
   LatencySummary start_delay;  // from when a cycle was due until it began
   uint64_t cached_grants = 0;
   TimelineRecord timeline;
@@ -57,9 +72,6 @@ struct Measurement {
   // Open loop: returns how many more cycles were waiting or in flight at the end than at the start.
   [[nodiscard]] uint64_t Unfinished() const;
 };
-
-// Open loop: returns true if no cycle was dropped and all but the last few due cycles completed.
-[[nodiscard]] bool WasRateKept(const Arguments& arguments, const Measurement& measurement);
 
 }  // namespace lockd::lockbench
 

@@ -2,6 +2,8 @@
 
 #include <string>
 
+#include "absl/strings/str_cat.h"
+
 namespace lockd::lockbench {
 
 Meter::Meter(const Arguments& arguments)
@@ -54,6 +56,14 @@ void Meter::Failed(Time now, const absl::Status& why) {
   if (timeline_.has_value()) timeline_->Failed(now - began_);
 }
 
+uint64_t Meter::Lost(Time now, const absl::Status& why, uint64_t locks) {
+  if (!is_measuring_) return 0;
+  const absl::Status loss = absl::AbortedError(absl::StrCat("a lock was lost: ", why.message()));
+  for (uint64_t i = 0; i < locks; ++i) Failed(now, loss);
+  lost_locks_ += locks;
+  return locks;
+}
+
 void Meter::SawTwoOwners(Time now) {
   ++two_owners_;
   ++errors_;
@@ -64,13 +74,17 @@ void Meter::SawTwoOwners(Time now) {
 void Meter::Add(Time now, const Sections& sections) {
   cycles_ += sections.quick + sections.slow.size();
   for (const absl::Status& why : sections.failures) Failed(now, why);
+  if (sections.lost_locks > 0) {
+    Lost(now, absl::AbortedError("it ended before its hold did"), sections.lost_locks);
+  }
   for (uint64_t i = 0; i < sections.two_owners; ++i) SawTwoOwners(now);
   if (!is_measuring_) return;
+  grants_ += sections.quick + sections.slow.size();
   cached_grants_ += sections.grants;
   for (const Duration latency : sections.hand_overs) HandedOver(latency);
-  part_->acquire.RecordZeros(sections.quick);
-  recent_.RecordZeros(sections.quick);
-  part_->release.RecordZeros(sections.quick);
+  part_->acquire.Record(0, sections.quick);
+  recent_.Record(0, sections.quick);
+  part_->release.Record(0, sections.quick);
   for (const Sections::Slow& slow : sections.slow) {
     part_->acquire.Record(slow.lock.count());
     recent_.Record(slow.lock.count());
@@ -100,6 +114,8 @@ void Meter::Summarize(Measurement* measurement) const {
   measurement->errors = errors_;
   measurement->first_error = std::string(first_error_.message());
   measurement->two_owners = two_owners_;
+  measurement->lost_locks = lost_locks_;
+  measurement->grants = grants_;
   measurement->cached_grants = cached_grants_;
   measurement->acquire = usual_.acquire.Summarize();
   measurement->release = usual_.release.Summarize();

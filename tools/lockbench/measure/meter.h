@@ -40,6 +40,7 @@ struct Sections {
   std::vector<std::chrono::nanoseconds> hand_overs;
   uint64_t grants = 0;  // sections with a cached lock that needed the cluster
   uint64_t two_owners = 0;
+  uint64_t lost_locks = 0;
   std::vector<absl::Status> failures;
 };
 
@@ -60,6 +61,7 @@ class Meter {
   void Began(Duration late);
   void Granted(Time now, Duration latency, LockMode mode) {
     if (!is_measuring_) return;
+    ++grants_;
     part_->acquire.Record(latency.count());
     recent_.Record(latency.count());
     if (has_details_) AddDetailsOfGrant(now, latency, mode);
@@ -72,11 +74,16 @@ class Meter {
     if (timeline_.has_value()) timeline_->Completed(now - began_);
   }
   void Failed(Time now, const absl::Status& why);
+  // Returns how many it has counted, which is none outside the measurement.
+  uint64_t Lost(Time now, const absl::Status& why, uint64_t locks = 1);
+  // Records acquires that were given up, or are still open, after this time. Call it before End.
+  void NotGranted(Duration age, uint64_t count = 1) { part_->acquire.Record(age.count(), count); }
   void SawTwoOwners(Time now);
   void Add(Time now, const Sections& sections);
   void Note(Time now, const NodeEvent& event);
 
   [[nodiscard]] uint64_t cycles() const { return cycles_; }  // includes the warm-up
+  [[nodiscard]] uint64_t grants() const { return grants_; }
   [[nodiscard]] uint64_t errors() const { return errors_; }
   // Returns the last PermissionDenied error, or OK if the policy has denied no lock.
   [[nodiscard]] const absl::Status& denial() const { return denial_; }
@@ -100,6 +107,8 @@ class Meter {
   Time began_;
   uint64_t cycles_ = 0;
   uint64_t errors_ = 0;
+  uint64_t grants_ = 0;
+  uint64_t lost_locks_ = 0;
   uint64_t two_owners_ = 0;
   uint64_t cached_grants_ = 0;
   absl::Status first_error_;
