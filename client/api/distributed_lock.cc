@@ -145,7 +145,10 @@ absl::Status ConvertResult::ToStatus() const {
 }
 
 absl::Status AcquireResult::ToStatus() const {
-  const absl::string_view text = message.empty() ? ToString(status) : absl::string_view(message);
+  std::string text = message.empty() ? std::string(ToString(status)) : message;
+  if (message.empty() && (status == AcquireStatus::kBusy || status == AcquireStatus::kTimedOut)) {
+    text += ": it is held or delayed, or an earlier request waits for it; see lockctl explain";
+  }
   switch (status) {
     case AcquireStatus::kGranted:
       return absl::OkStatus();

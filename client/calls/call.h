@@ -49,12 +49,6 @@ namespace lockd::internal {
 // the probe, so it works even if the client's endpoints belong to several clusters.
 enum class Asks : uint8_t { kCluster, kNode };
 
-// Calls `then` with the result of the cluster id probe (cluster_id_probe.h), which is an error if
-// the client's endpoints belong to several clusters. Starts a probe unless one is in progress. If
-// the client has only one endpoint, or its cluster is known and not in doubt, calls `then` with OK
-// immediately.
-void WhenProbed(ClientShared& shared, client::ClusterIdProbe::Done then);
-
 // CallCancellation lets the caller cancel a call in progress. The call then fails with Cancelled.
 class CallCancellation {
  public:

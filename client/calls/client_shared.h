@@ -126,6 +126,12 @@ std::weak_ptr<CallCancellation> OpenSession(std::shared_ptr<ClientShared> shared
 // Who this process is, for people: host name and number.
 [[nodiscard]] std::string DefaultOwnerId();
 
+// Calls `then` with the result of the cluster id probe (cluster_id_probe.h), which is an error if
+// the client's endpoints belong to several clusters. Starts a probe unless one is in progress. If
+// the client has only one endpoint, or its cluster is known and not in doubt, calls `then` with OK
+// immediately.
+void WhenProbed(ClientShared& shared, client::ClusterIdProbe::Done then);
+
 }  // namespace lockd::internal
 
 #endif  // LOCKD_CLIENT_CALLS_CLIENT_SHARED_H_

@@ -316,6 +316,8 @@ void SessionCore::Flush(LocalTime now) {
   if (fsm_.is_attached()) {
     waits_->OnAttached();
   } else if (const bool is_open = !fsm_.session_id().is_zero(); has_waits || !is_open) {
+    // A session with a short timeout may end before any of its dials has timed out.
+    if (waits_->IsOutageWarningDue(now)) fsm_.finder().NoteSilence();
     if (!fsm_.is_over()) waits_->OnSearching(now, is_open, fsm_.endpoint_errors(), *loop_.warnings);
   }
   ArmTimer(next_wakeup);

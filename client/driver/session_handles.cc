@@ -109,7 +109,7 @@ void AcquireLocks(const std::shared_ptr<SessionOwner>& session, LockRequest requ
 }
 
 void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
-                 Completion<ReleaseStatus> done) {
+                 Completion<ReleaseStatus> done, asio::cancellation_slot slot) {
   const bool was_lost = hold->WasLost();
   hold->hold_deadline.Lose();
   if (hold->validity->process.IsInherited()) {
@@ -118,6 +118,8 @@ void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
   }
   SessionCore& core = *hold->session->core();
   if (was_lost) WarnOfLoss(*core.loop().warnings, *hold);  // The loop may not have seen it yet.
+  if (slot.is_connected())
+    done = UntilCancelled(slot, core.loop(), ReleaseStatus::kUnavailable, std::move(done));
   core.Submit(SessionCore::ReleaseCall{
       .done = std::move(done), .hold = hold->operation, .is_unused = is_unused});
 }

@@ -33,6 +33,7 @@ class WaitMonitor {
   [[nodiscard]] LocalTime Poll(LocalTime now);
 
   void OnAttached() { outage_ = {}; }
+  [[nodiscard]] bool IsOutageWarningDue(LocalTime now) const { return now >= outage_.warn_at; }
   // Call regularly while a session that is opening, or has waits, searches for the cluster.
   void OnSearching(LocalTime now, bool is_open, const client::EndpointErrors& errors,
                    const Warnings& warnings);

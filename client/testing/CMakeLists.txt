@@ -1,6 +1,6 @@
 # A cluster within a test. Our own tests link this part.
 lockd_library(lockd_testing
-  SOURCES fake_cluster.cc fake_environment.cc nodes.cc other_threads.cc
+  SOURCES fake_cluster.cc fake_environment.cc nodes.cc other_threads.cc spawned_threads.cc
   DEPS lockd_client lockd_node)
 
 # lockd::testing, for the tests of others, who link lockd::client: what that has is not in here again.

@@ -115,6 +115,9 @@ class FakeCluster::Impl {
     AwaitLeader();
   }
   ~Impl() {
+    // A thread that was declared before the cluster could otherwise wait for the time for ever.
+    LOCKD_CHECK(environment->spawned_threads().HaveEnded(),
+                "a thread of FakeCluster::Spawn still runs; join or destroy it before the cluster");
     other_client_state.reset();
     environment->DropConnections();
     Environment::Set(nullptr);
@@ -170,6 +173,43 @@ bool FakeCluster::AdvanceUntil(const std::function<bool()>& condition, milliseco
 
 void FakeCluster::Drive(boost::asio::io_context& context) {
   impl_->environment->Drive(context);
+}
+
+FakeCluster::Thread FakeCluster::Start(absl::AnyInvocable<void(std::stop_token)> function) {
+  Thread thread;
+  thread.environment_ = impl_->environment;
+  thread.ended_ = std::stop_source();
+  SpawnedThreads& all = impl_->environment->spawned_threads();
+  all.Add();
+  thread.thread_ = std::jthread(
+      [&all, run = std::move(function), ended = thread.ended_](std::stop_token stop) mutable {
+        all.Enter();
+        run(std::move(stop));
+        run = nullptr;  // The destructors of its captures may wait inside lockd.
+        ended.request_stop();
+        all.Leave();
+      });
+  return thread;
+}
+
+FakeCluster::Thread::~Thread() {
+  if (!joinable()) return;
+  request_stop();
+  join();
+}
+
+FakeCluster::Thread& FakeCluster::Thread::operator=(Thread&& other) noexcept {
+  Thread old(std::move(other));
+  std::swap(environment_, old.environment_);
+  ended_.swap(old.ended_);
+  thread_.swap(old.thread_);
+  return *this;
+}
+
+void FakeCluster::Thread::join() {
+  if (joinable() && !ended_.stop_requested())
+    environment_->OnWait([this] { return ended_.stop_requested(); });
+  thread_.join();
 }
 
 void FakeCluster::TakeLock(const std::string& name) {

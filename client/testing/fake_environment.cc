@@ -223,6 +223,7 @@ void FakeEnvironment::OnHungUp(ConnectionId connection) {
 // the test's thread does not wait for that callback in turn.
 void FakeEnvironment::OnWait(const std::function<bool()>& is_over) {
   if (std::this_thread::get_id() == thread_) return Sleep(is_over, kNeverLocal);
+  if (spawned_threads_.IsCurrent()) return spawned_threads_.Sleep(is_over);
   client::CallbackThread::Park(is_over);
 }
 
@@ -233,6 +234,7 @@ void FakeEnvironment::Sleep(const std::function<bool()>& is_over, LocalTime end)
       wait_ends_.insert(end);
     }
     const auto has_ended = [&] { return is_over() || BootClock::Read() >= end; };
+    if (spawned_threads_.IsCurrent()) return spawned_threads_.Sleep(has_ended);
     client::CallbackThread::Park(has_ended);
     const std::shared_ptr<FakeEnvironment> self = shared_from_this();  // The test may end first.
     self->other_threads_.Sleep(has_ended);
@@ -357,6 +359,7 @@ void FakeEnvironment::Settle(const std::function<bool()>& is_over) {
   // A thread may leave work for a driven context, so clients run again after all have blocked.
   for (bool were_blocked = false;;) {
     const uint64_t events = count_events();
+    if (spawned_threads_.WasUsed() && !(SettleSpawnedThreads(is_over) && HasThreadPool())) return;
     const size_t threads = OtherThreads::Count();
     if (const size_t of_clients = SettleClients();
         std::max(threads, OtherThreads::Count()) <= of_clients)
@@ -364,6 +367,26 @@ void FakeEnvironment::Settle(const std::function<bool()>& is_over) {
     if (!other_threads_.AwaitBlocked(is_over)) return;
     if (std::exchange(were_blocked, true) && count_events() == events) return;
   }
+}
+
+bool FakeEnvironment::SettleSpawnedThreads(const std::function<bool()>& is_over) {
+  const auto end = std::chrono::steady_clock::now() + kDrainTimeMax;
+  for (std::optional<uint64_t> before = spawned_threads_.AwaitIdle({});;) {
+    SettleClients();
+    if (is_over && is_over()) return false;
+    const std::optional<uint64_t> after = spawned_threads_.AwaitIdle(std::chrono::milliseconds(1));
+    if (after.has_value() && after == before) return true;
+    before = after;
+    LOCKD_CHECK(
+        std::chrono::steady_clock::now() < end,
+        "a thread of FakeCluster::Spawn has been busy for 30 s, so simulated time cannot advance; "
+        "it must end or wait inside lockd, and not for the test or for a timer");
+  }
+}
+
+bool FakeEnvironment::HasThreadPool() {
+  const MutexLock lock(&mutex_);
+  return std::ranges::any_of(places_, [](const auto& place) { return place.second.io == nullptr; });
 }
 
 size_t FakeEnvironment::SettleClients() {

@@ -28,6 +28,7 @@
 #include "client/net/environment.h"
 #include "client/testing/nodes.h"
 #include "client/testing/other_threads.h"
+#include "client/testing/spawned_threads.h"
 #include "client/testing/strand_probe.h"
 #include "protocol/base/mutex.h"
 #include "protocol/base/time.h"
@@ -62,6 +63,7 @@ class FakeEnvironment final : public client::Environment,
                     const std::function<bool()>& is_over = {});
   // Makes Settle and AdvanceUntil run this io_context, which has no thread of its own.
   void Drive(boost::asio::io_context& context);
+  [[nodiscard]] SpawnedThreads& spawned_threads() { return spawned_threads_; }
 
   // -- faults --
   void SetDelay(int64_t ms);
@@ -118,6 +120,10 @@ class FakeEnvironment final : public client::Environment,
 
   // Advances the time to the next event, but not beyond `end`. Returns true if clients have work.
   bool Step(LocalTime end);
+  // Runs clients and spawned threads until both are idle. Returns false if `is_over` is true first.
+  bool SettleSpawnedThreads(const std::function<bool()>& is_over);
+  // Returns true if a client runs on threads that cannot be asked whether they are idle.
+  [[nodiscard]] bool HasThreadPool() ABSL_LOCKS_EXCLUDED(mutex_);
   // Returns the number of threads that belong to BlockingClients.
   size_t SettleClients();
   // Returns false if a client of this context may still have work.
@@ -136,6 +142,7 @@ class FakeEnvironment final : public client::Environment,
 
   const std::thread::id thread_ = std::this_thread::get_id();
   OtherThreads other_threads_;
+  SpawnedThreads spawned_threads_;
 
   Mutex checks_mutex_;  // No other mutex is taken under it.
   std::set<LocalTime> checks_ ABSL_GUARDED_BY(checks_mutex_);

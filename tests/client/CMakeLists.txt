@@ -17,7 +17,8 @@ add_dependencies(threaded_tests client_cluster_test)
 
 # The job `newest` runs this one too, because Asio's conventions depend on the version of Boost.
 lockd_test(client_asio_test LABEL scenario EXTRA
-  SOURCES api/asio_conventions_test.cc api/guarded_work_test.cc testing/worker_threads_test.cc
+  SOURCES api/asio_conventions_test.cc api/guarded_work_test.cc testing/spawned_threads_test.cc
+          testing/worker_threads_test.cc
   DEPS lockd_testing)
 add_dependencies(threaded_tests client_asio_test)
 

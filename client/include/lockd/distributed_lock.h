@@ -69,7 +69,7 @@ struct HoldState;
 inline const std::shared_ptr<HoldState>& StateOf(const DistributedLock& lock);
 // Hands the release to the session. `done` may be null.
 void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
-                 Completion<ReleaseStatus> done);
+                 Completion<ReleaseStatus> done, boost::asio::cancellation_slot slot = {});
 void WaitForLoss(const std::shared_ptr<HoldState>& hold, boost::asio::cancellation_slot slot,
                  Completion<absl::Status> done);
 void SetHoldValue(const std::shared_ptr<HoldState>& hold, std::string value,
@@ -96,9 +96,9 @@ class PendingRelease {
 
   explicit operator bool() const { return hold_ != nullptr; }
   // Starts the release. This copy is never dropped, so no other one can become the last.
-  static void Start(PendingRelease self, boost::asio::cancellation_slot /*slot*/,
+  static void Start(PendingRelease self, boost::asio::cancellation_slot slot,
                     Completion<ReleaseStatus>&& done) {
-    ReleaseHold(self.hold_, self.is_unused_, std::move(done));
+    ReleaseHold(self.hold_, self.is_unused_, std::move(done), slot);
     self.hold_.reset();
   }
 
@@ -220,8 +220,8 @@ class DistributedLock {
   // as BlockingSession::Release does. A lock of an asynchronous Client does not wait: the release
   // continues in the background, and the result is kReleased if the lock was still held.
   ReleaseStatus Release();
-  // void(ReleaseStatus). From the call on, held() is false and the object is empty. The call cannot
-  // be cancelled. An operation that is destroyed before it starts releases the lock too.
+  // void(ReleaseStatus). From the call on, held() is false and the object is empty. Cancellation ends only the
+  // wait, with kUnavailable. An operation that is destroyed before it starts releases the lock too.
   template <typename CompletionToken>
   auto Release(CompletionToken&& token) {
     return StartRelease(false, std::forward<CompletionToken>(token));

@@ -25,7 +25,7 @@
 //   Acquire                  completes with kCancelled, and leaves nothing held
 //   Convert                  leaves the lock unchanged, unless it is too late (distributed_lock.h)
 //   Close, SetValue          ends only the wait; the request continues
-//   Release, ReleaseUnused   none; they complete within the operation timeout
+//   Release, ReleaseUnused   the same; the result is kUnavailable
 //   WriteTicket              none; it does not wait
 //
 // Threading: any. Handlers run on their own executor, by default on the Client's executor or on

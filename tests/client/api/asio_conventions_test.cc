@@ -138,6 +138,27 @@ TEST_P(AsioClient, ACallWithoutATokenIsDeferred) {
   EXPECT_TRUE(Finish(std::move(call)(asio::use_future)).granted());
 }
 
+TEST_P(AsioClient, CancellationEndsTheWaitForAReleaseButNotTheRelease) {
+  AcquireResult result = Hold("a");
+  cluster_.SetUnreachable(true);
+  asio::cancellation_signal signal;
+  auto released =
+      result.lock.Release(asio::bind_cancellation_slot(signal.slot(), asio::use_future));
+  cluster_.Advance(100ms);
+  EXPECT_FALSE(IsReady(released));
+  signal.emit(asio::cancellation_type::terminal);
+  EXPECT_EQ(Finish(std::move(released)), ReleaseStatus::kUnavailable);
+  cluster_.SetUnreachable(false);
+  cluster_.Advance(1s);
+  EXPECT_TRUE(IsUnused("a"));
+}
+
+TEST_P(AsioClient, ABusyTryNamesThePossibleCauses) {
+  const AcquireResult held = Hold("a");
+  const AcquireResult tried = Finish(client().Acquire("a", {.wait = kTry}, asio::use_future));
+  EXPECT_THAT(std::string(tried.ToStatus().message()), ::testing::HasSubstr("held or delayed"));
+}
+
 TEST_P(AsioClient, KeepsALockUntilAnOutage) {
   const AcquireResult result = Hold("a");
   auto loss = result.lock.WaitForLoss(asio::use_future);

@@ -114,6 +114,8 @@ TEST_F(Callbacks, AHandlerMayDestroyTheClient) {
   });
   Await([&] { return is_destroyed.load(); });
   EXPECT_FALSE(held.lock.held());
+  EXPECT_FALSE(IsUnused("a")) << "the test's thread may still work under it";
+  cluster_.Advance(std::chrono::seconds(11));
   EXPECT_TRUE(IsUnused("a"));
 }
 

@@ -381,7 +381,7 @@ class RandomProgram {
       });
     }
     AwaitActors();
-    cluster_.Advance(2s);
+    cluster_.Advance(11s);  // A destroyed client leaves the holds of other threads to expire.
     while (const std::shared_ptr<SharedHold> hold = PopHold()) hold->Take();
     mutexes_.clear();
     cluster_.Advance(2s);

@@ -20,11 +20,12 @@
 // A lockd::Timer (timer.h) follows it too, if its execution context has a client or is driven. Other
 // timers and sleeps use real time.
 //
-// Time advances only while all other threads of the process are blocked, in lockd or elsewhere. So
-// Advance also lets a worker thread do all that is due, unless it sleeps in real time or waits for
-// another process. The time advances without a thread that computes for a second of CPU time, or
-// that wakes 100 times in a row without a request to lockd. A callback that blocks outside lockd
-// gets 3 s of real time.
+// Start the test's other threads with Spawn. Time stands still while one of them does anything but
+// wait inside lockd. A callback that blocks outside lockd gets 3 s of real time.
+//
+// A test that never calls Spawn gets a guess instead: time advances while the system reports all
+// other threads as blocked. That outruns a thread that sleeps or waits for another process. It also
+// leaves out a thread that computes for a second, or wakes 100 times without a request to lockd.
 //
 // The executor of a lockd::Client must be run by a thread of the program, or by the cluster (see
 // Drive).
@@ -41,15 +42,49 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <stop_token>
 #include <string>
+#include <thread>
+#include <type_traits>
+#include <utility>
 
 #include <lockd/base/ids.h>
 #include <lockd/options.h>
+#include "absl/functional/any_invocable.h"
 
 namespace lockd::testing {
 
+class FakeEnvironment;
+
 class FakeCluster {
  public:
+  // A thread of Spawn. It works like a std::jthread, but simulated time advances while it is joined.
+  // Only the test's own thread may join or destroy it, before it destroys the cluster.
+  class Thread {
+   public:
+    Thread() = default;
+    // Requests a stop, and joins the thread.
+    ~Thread();
+    Thread(Thread&&) noexcept = default;
+    Thread& operator=(Thread&& other) noexcept;
+
+    bool request_stop() noexcept { return thread_.request_stop(); }
+    [[nodiscard]] std::stop_token get_stop_token() const noexcept {
+      return thread_.get_stop_token();
+    }
+    [[nodiscard]] std::thread::id get_id() const noexcept { return thread_.get_id(); }
+    [[nodiscard]] bool joinable() const noexcept { return thread_.joinable(); }
+    // Advances the time until the thread has ended.
+    void join();
+
+   private:
+    friend class FakeCluster;
+
+    std::shared_ptr<FakeEnvironment> environment_;
+    std::stop_source ended_{std::nostopstate};
+    std::jthread thread_;
+  };
+
   // Use three nodes to test a failover. A single node has no successor.
   explicit FakeCluster(size_t nodes = 1);
   ~FakeCluster();
@@ -68,6 +103,20 @@ class FakeCluster {
   // From now on, the calls of this object run `context` in the test's thread. A test of coroutines
   // then needs no second thread, and does not call run() itself.
   void Drive(boost::asio::io_context& context);
+
+  // Runs `function` in a new thread, and passes it a std::stop_token if it takes one. Simulated time
+  // stands still unless that thread waits inside lockd or has ended. If the time must advance and the
+  // thread stays busy for 30 s of real time, the process aborts.
+  template <typename Function>
+  [[nodiscard]] Thread Spawn(Function function) {
+    return Start([run = std::move(function)]([[maybe_unused]] std::stop_token stop) mutable {
+      if constexpr (std::is_invocable_v<Function, std::stop_token>) {
+        (void)std::move(run)(std::move(stop));
+      } else {
+        (void)std::move(run)();
+      }
+    });
+  }
 
   // -- locks --
   // TakeLock makes another client hold the lock until GiveBack. It ends the sessions of the current
@@ -98,6 +147,9 @@ class FakeCluster {
  private:
   class OtherClient;
   class Impl;
+
+  Thread Start(absl::AnyInvocable<void(std::stop_token)> function);
+
   std::unique_ptr<Impl> impl_;
 };
 
