@@ -194,6 +194,17 @@ function uncached(given, round) {
   headers.set("Lockd-Attempt", (0, import_node_crypto.randomUUID)());
   return { headers, cache: round % 2 === 0 ? void 0 : "no-store" };
 }
+function messageIn(content) {
+  try {
+    return String(JSON.parse(content).message ?? content);
+  } catch {
+    return content.replace(/\s+/g, " ").trim();
+  }
+}
+function describe(endpoint, error) {
+  const { message, code } = error.cause ?? error, shown = withoutPassword(endpoint);
+  return `${shown}: ${String(message || code || error.message).replace(` ${shown.split("/")[2]}`, "")}`;
+}
 var sent = /* @__PURE__ */ new WeakSet();
 async function call(cluster, path, body, limit, stop) {
   const elapsed = stopwatch(), done = new AbortController(), open = /* @__PURE__ */ new Set(), dialling = /* @__PURE__ */ new Set(), foreign = /* @__PURE__ */ new Set();
@@ -249,7 +260,7 @@ async function call(cluster, path, body, limit, stop) {
         if (isFirst && time) return;
       }
       const isTemporary = status >= 500 || status === 408 || body?.lease && [404, 421, 429].includes(status);
-      if (isTemporary) throw new Error((await response.text()).trim() || `status ${status}`);
+      if (isTemporary) throw new Error(messageIn(await response.text()) || `status ${status}`);
       const json = await response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
       if (status === 202 && number < attempts) return;
       reply ??= { ...json, ok, age, cluster: id };
@@ -263,7 +274,7 @@ async function call(cluster, path, body, limit, stop) {
       if (own.signal.aborted) return;
       lastError = error;
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
-      if (!signal.aborted) cluster.problem = problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
+      if (!signal.aborted) cluster.problem = problem = describe(endpoint, error);
       return cluster.triesOnce ? done.abort() : (0, import_promises.setTimeout)(100, void 0, { ref });
     }).finally(() => open.delete(own) && own.abort());
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
@@ -819,12 +830,15 @@ async function once(client, name, job, options, warnOfKey) {
 // index.mjs
 var WARNING_DELAY_MS = 1e4;
 var TIMEOUT_MS = 1e4;
+var WHY_BUSY = "it is held or delayed, or an earlier request waits for it; see lockctl explain";
 var guards = new import_node_async_hooks.AsyncLocalStorage();
 var detach = (work) => guards.run([], work);
 function surelyConflict(a, b) {
   const modes = [a, b].map((claim) => claim.mode ?? (claim.of ? "permits" : "exclusive"));
   return a.name === b.name && (modes.includes("exclusive") || modes.every((mode) => mode === "update"));
 }
+var isHolding = ({ state }) => state === "held" || state === "revoked";
+var toHolder = ({ owner_id, value, token, mode, permits, of, timestamp }) => ({ owner: unescapeText(owner_id), value: unescapeText(value ?? ""), token, mode, permits: permits ?? 0, of: of ?? 0, since: new Date(timestamp) });
 var Client = class {
   /** @type {import("./lockd.mjs").Cluster & {timeout_ms: number}} */
   #cluster;
@@ -876,6 +890,9 @@ var Client = class {
       onLost: (cause) => this.#log(`lockd: lost ${shown}: ${cause}`),
       onUnreleased: (cause) => this.#log(`lockd: ${shown} may stay locked until its TTL ends, because the release failed: ${cause}`),
       isUnused: () => unusedLocks.has(lock)
+    }).catch((error) => {
+      if (error?.code === "busy") error.message = `lock ${shown} is busy: ${WHY_BUSY}`;
+      throw error;
     }).finally(endWait);
     let isReleased = false;
     const release = async () => {
@@ -932,11 +949,20 @@ var Client = class {
       });
     }
   }
-  /** @type {api.Client["leader"]} */
-  async leader(name) {
+  /** @param {string} name */
+  async #read(name) {
     const path = `locks/?name=${encodeURIComponent(escapeName(name))}`;
     await identify(this.#cluster);
-    const { status, holders: [first] } = await call(this.#cluster, path, void 0, this.#cluster.timeout_ms);
+    return await call(this.#cluster, path, void 0, this.#cluster.timeout_ms);
+  }
+  /** @type {api.Client["get"]} */
+  async get(name) {
+    const { status, holders, waiters, previous } = await this.#read(name);
+    return { name, status, holders: holders.filter(isHolding).map(toHolder), waiters, previous };
+  }
+  /** @type {api.Client["leader"]} */
+  async leader(name) {
+    const { status, holders: [first] } = await this.#read(name);
     if (status !== "held" || first?.mode !== "exclusive") return null;
     return { owner: unescapeText(first.owner_id), value: unescapeText(first.value ?? ""), token: first.token };
   }

@@ -11,6 +11,7 @@ import {HOLD_OPTIONS, check, checkOptions, escapeName, refuseGenerator, toReques
 
 const WARNING_DELAY_MS = 10_000;
 const TIMEOUT_MS = 10_000;
+const WHY_BUSY = "it is held or delayed, or an earlier request waits for it; see lockctl explain";
 
 /** @type {AsyncLocalStorage<api.Lock[]>} the locks whose `withLock` surrounds the running code */
 const guards = new AsyncLocalStorage();
@@ -23,6 +24,13 @@ function surelyConflict(a, b) {
   const modes = [a, b].map((claim) => claim.mode ?? (claim.of ? "permits" : "exclusive"));
   return a.name === b.name && (modes.includes("exclusive") || modes.every((mode) => mode === "update"));
 }
+
+/** @type {(record: any) => boolean} */
+const isHolding = ({state}) => state === "held" || state === "revoked";
+
+/** @type {(record: any) => api.Holder} */
+const toHolder = ({owner_id, value, token, mode, permits, of, timestamp}) =>
+  ({owner: unescapeText(owner_id), value: unescapeText(value ?? ""), token, mode, permits: permits ?? 0, of: of ?? 0, since: new Date(timestamp)});
 
 /** @implements {api.Client} */
 export class Client {
@@ -66,6 +74,9 @@ export class Client {
       onLost: (cause) => this.#log(`lockd: lost ${shown}: ${cause}`),
       onUnreleased: (cause) => this.#log(`lockd: ${shown} may stay locked until its TTL ends, because the release failed: ${cause}`),
       isUnused: () => unusedLocks.has(lock),
+    }).catch((error) => {
+      if (error?.code === "busy") error.message = `lock ${shown} is busy: ${WHY_BUSY}`;
+      throw error;
     }).finally(endWait);
 
     let isReleased = false;
@@ -129,11 +140,22 @@ export class Client {
     }
   }
 
-  /** @type {api.Client["leader"]} */
-  async leader(name) {
+  /** @param {string} name */
+  async #read(name) {
     const path = `locks/?name=${encodeURIComponent(escapeName(name))}`;
     await identify(this.#cluster);
-    const {status, holders: [first]} = await call(this.#cluster, path, undefined, this.#cluster.timeout_ms);
+    return await call(this.#cluster, path, undefined, this.#cluster.timeout_ms);
+  }
+
+  /** @type {api.Client["get"]} */
+  async get(name) {
+    const {status, holders, waiters, previous} = await this.#read(name);
+    return {name, status, holders: holders.filter(isHolding).map(toHolder), waiters, previous};
+  }
+
+  /** @type {api.Client["leader"]} */
+  async leader(name) {
+    const {status, holders: [first]} = await this.#read(name);
     if (status !== "held" || first?.mode !== "exclusive") return null;
     return {owner: unescapeText(first.owner_id), value: unescapeText(first.value ?? ""), token: first.token};
   }

@@ -200,6 +200,21 @@ function uncached(given, round) {
   return {headers, cache: round % 2 === 0 ? undefined : "no-store"};
 }
 
+/** @type {(content: string) => string} A node replies with JSON, and a proxy with anything. */
+function messageIn(content) {
+  try {
+    return String(JSON.parse(content).message ?? content);
+  } catch {
+    return content.replace(/\s+/g, " ").trim();
+  }
+}
+
+/** @type {(endpoint: string, error: any) => string} The message of a failed connect repeats the address. */
+function describe(endpoint, error) {
+  const {message, code} = error.cause ?? error, shown = withoutPassword(endpoint);
+  return `${shown}: ${String(message || code || error.message).replace(` ${shown.split("/")[2]}`, "")}`;
+}
+
 /** @type {WeakSet<object>} the bodies that may have reached a node */
 const sent = new WeakSet();
 
@@ -268,7 +283,7 @@ export async function call(cluster, path, body, limit, stop) {
       }
       // A holder does not give up its lease because of the limits or the settings of one node or proxy.
       const isTemporary = status >= 500 || status === 408 || (body?.lease && [404, 421, 429].includes(status));
-      if (isTemporary) throw new Error((await response.text()).trim() || `status ${status}`);
+      if (isTemporary) throw new Error(messageIn(await response.text()) || `status ${status}`);
       const json = await response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
       if (status === 202 && number < attempts) return; // A later attempt has taken over the wait.
       reply ??= {...json, ok, age, cluster: id};
@@ -282,7 +297,7 @@ export async function call(cluster, path, body, limit, stop) {
       if (own.signal.aborted) return;
       lastError = error;
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
-      if (!signal.aborted) cluster.problem = problem = `${url}: ${error.cause?.message || error.cause?.code || error.message}`;
+      if (!signal.aborted) cluster.problem = problem = describe(endpoint, error);
       return cluster.triesOnce ? done.abort() : sleep(100, undefined, {ref});
     }).finally(() => open.delete(own) && own.abort());
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;

@@ -84,6 +84,28 @@ export interface Lock extends AsyncDisposable {
 
 export interface Leader { owner: string, value: string, token: string }
 
+export interface Holder {
+  owner: string;
+  value: string;
+  token: string;
+  mode: NonNullable<Kind["mode"]> | "permits";
+  /** Both are 0 unless the mode is "permits". */
+  permits: number;
+  of: number;
+  since: Date;
+}
+
+export interface LockInfo {
+  name: string;
+  /** A delayed lock has no holder, but is still blocked by an at-least or a lock-delay. */
+  status: "free" | "held" | "delayed";
+  /** Oldest first. */
+  holders: Holder[];
+  waiters: number;
+  /** How the last exclusive hold ended, as in `Lock.previous`. */
+  previous: string;
+}
+
 export interface LockdError extends Error {
   code: "busy" | "lost" | "unavailable" | "invalid" | "deadlock" | "too_late" | "denied" | "unauthenticated" | "limit" | (string & {});
 }
@@ -101,6 +123,8 @@ export class Client {
   tryLock(names: Names, options?: LockOptions): Promise<Lock | null>;
   /** Runs `task` as the leader, and campaigns again after each lost term. `stop` also aborts with `options.signal`. */
   elect<T>(name: string, task: (lock: Lock, stop: AbortSignal) => T, options?: HoldOptions): Promise<Awaited<T>>;
+  /** Returns the state of a lock. The read is linearizable. */
+  get(name: string): Promise<LockInfo>;
   leader(name: string): Promise<Leader | null>;
   /** Runs `job`, unless a replica has done the period. Returns whether it ran here. */
   once(name: string, job: (lock: Lock, period: string) => unknown, options: OnceOptions): Promise<boolean>;
@@ -110,6 +134,7 @@ export class Client {
 export function detach<T>(work: () => T): T;
 
 declare namespace lockd {
-  export {Client, detach, ClientOptions, Kind, Claim, Names, HoldOptions, LockOptions, OnceOptions, Lock, Leader, LockdError};
+  export {Client, detach, ClientOptions, Kind, Claim, Names, HoldOptions, LockOptions, OnceOptions, Lock, Leader, Holder, LockInfo,
+    LockdError};
 }
 export default lockd;

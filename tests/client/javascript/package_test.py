@@ -59,7 +59,7 @@ class Package(SharedClusterTest):
         (PROJECT / "guide.mts").write_text("".join(self.guide()[:-1]) + "// @ts-expect-error\n() => client.lock('x', {wait: 5});")
         self.node(MODULES / "typescript/bin/tsc", "--strict", "--target", "es2022", "--module", "node16", "--types", "node",
                   "--skipLibCheck", "guide.mts")
-        self.assertRegex(self.node("guide.mjs"), r"^(page \d with token \d+\n){2}locked with token \d+\nthe leader is host-a:8080\n$")
+        self.assertRegex(self.node("guide.mjs"), r"^(page \d with token \d+\n){2}locked with token \d+\nfree \[\] 0\nthe leader is host-a:8080\n$")
         self.assertEqual(self.leader.holders("prices"), [])
 
     def test_the_promises_of_a_returned_array_are_part_of_the_work(self):
@@ -72,6 +72,29 @@ class Package(SharedClusterTest):
               await assert.rejects(client[form](name, (lock) => [Promise.reject(new Error("first")), step(lock)]), /first/);
               assert.deepEqual(seen, [true, true]);
             }""")
+
+    def test_get_describes_free_held_and_delayed_locks(self):
+        self.run_program("""
+            const odd = name + "/é\\n";
+            assert.deepEqual(await client.get(odd), {name: odd, status: "free", holders: [], waiters: 0, previous: "released"});
+            await client.withLock(odd, async ({token}) => {
+              const {status, holders: [{since, owner, ...rest}]} = await client.get(odd);
+              assert.deepEqual([status, rest], ["held", {value: "ä\\n", token, mode: "permits", permits: 2, of: 3}]);
+              assert(Math.abs(since - Date.now()) < 60_000 && owner.endsWith(`:${process.pid}`));
+            }, {permits: 2, of: 3, value: "ä\\n", atLeastMs: 60_000});
+            const {status, holders} = await client.get(odd);
+            assert.deepEqual([status, holders], ["delayed", []]);
+            await assert.rejects(client.lock(odd, {waitMs: 0}), {code: "busy", message: /^lock ".*" is busy: .*delayed.*lockctl explain$/});""")
+
+    def test_an_outage_is_described_in_words_with_one_address(self):
+        cluster = Cluster(self, 3)
+        for node in 1, 2:
+            cluster.kill(node)
+        self.run_program(f"""
+            for (const address of {cluster.apis[:2]}) {{
+              const {{message}} = await new Client({{endpoints: `http://${{address}}`, timeoutMs: 8000}}).get("a").catch((error) => error);
+              assert(!message.includes("{{") && message.split(address).length <= 2, message);
+            }}""")
 
     def test_a_returned_generator_draws_one_warning(self):
         self.run_program("""
