@@ -70,7 +70,7 @@ Outcome CClient::FailureOf(const AcquireResult& result) const {
   if (is_closed_) return {LOCKD_CLOSED, "the client was closed during the call"};
   // The cluster detects cycles only with LockRequest::waited_for_by, which the C API does not set.
   if (result.status == AcquireStatus::kDeadlock) return {LOCKD_DEADLOCK, kOwnLockBlocks};
-  return {StatusOf(result.status), result.message};
+  return {StatusOf(result.status), std::string(result.ToStatus().message())};
 }
 
 }  // namespace lockd::c

@@ -87,6 +87,15 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
   co_return refusal_.ok() ? Unreached() : refusal_;
 }
 
+// A node that has sent its hello gets less time than a dial, so that a call with the default timeout
+// can try another node. A caller that has raised the connect timeout expects slow nodes.
+std::chrono::milliseconds NodeReader::attempt_timeout() const {
+  if (options_.expects_slow_reply) return options_.timeout;
+  const std::chrono::milliseconds connect(options_.connect_timeout_ms);
+  if (options_.connect_timeout_ms > FinderOptions().connect_timeout_ms) return connect;
+  return std::min(connect, std::chrono::milliseconds(2'000));
+}
+
 void NodeReader::AwaitReply() {
   constexpr std::chrono::milliseconds kPromptTimeout{500};
   constexpr int kDoublingsMax = 6;
@@ -374,6 +383,10 @@ void NodeReader::Close() {
 void NodeReader::OnConnected(Connection& connection) {
   connection.Send(finder_.OnConnected(BootClock::Read(), connection.link(),
                                       {.access_token = connection.access_token()}));
+}
+
+void NodeReader::OnHandshake(Connection& connection) {
+  finder_.OnHandshake(BootClock::Read(), connection.link(), /*has_holds=*/false);
 }
 
 void NodeReader::OnBytes(Connection& connection, absl::string_view bytes) {

@@ -52,6 +52,7 @@ struct NodeReaderOptions : FinderOptions {
   bool once = false;
   // The node replies without delay, so silence for 500 ms plus the network's time ends an attempt.
   bool expects_prompt_reply = false;
+  bool expects_slow_reply = false;  // The reply may take the whole timeout.
   // The cluster to talk to. If it is zero, the first hello that names a cluster sets it. The
   // readers of one call share it.
   std::shared_ptr<ClusterId> cluster_id = std::make_shared<ClusterId>();
@@ -115,9 +116,7 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   void SearchAgain(const std::string& hint);
   void CarryOut();  // the finder's actions
   [[nodiscard]] bool is_relayed() const { return hello_.offers_relay && !hello_.leads(); }
-  [[nodiscard]] std::chrono::milliseconds attempt_timeout() const {
-    return std::chrono::milliseconds(options_.connect_timeout_ms);
-  }
+  [[nodiscard]] std::chrono::milliseconds attempt_timeout() const;
   boost::asio::awaitable<bool> Receive(FrameView* frame);
   Attempt OnError(absl::string_view payload);
   // Returns true if the denied request should be repeated with the previous credentials.
@@ -132,6 +131,7 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   void Close();
 
   void OnConnected(Connection& connection) override;
+  void OnHandshake(Connection& connection) override;
   void OnBytes(Connection& connection, absl::string_view bytes) override;
   void OnClosed(Connection& connection) override;
 

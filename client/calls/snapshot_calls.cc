@@ -54,7 +54,7 @@ struct TakeSnapshotCall : NodeCall {
     }
     NodeReaderOptions to_node =
         ReaderOptionsOf(call.shared(), {.timeout = options.take_timeout}, endpoint);
-    to_node.connect_timeout_ms = to_node.timeout.count();  // the reply may take the whole timeout
+    to_node.expects_slow_reply = true;
     NodeReader& reader = call.NewReader(std::move(to_node));
     pb::TakeSnapshotReply reply;
     const absl::Status status = co_await reader.Read(Opcode::kTakeSnapshot, request, &reply);

@@ -65,6 +65,8 @@ func (a *acquire) refuse(kind error, cause string) {
 	a.fail(notGranted(kind, a.request, cause))
 }
 
+const whyBusy = "it is held or delayed, or an earlier request waits for it; see lockctl explain"
+
 func notGranted(kind error, request *pb.AcquireRequest, cause string) *failure {
 	return fail(kind, "lock %q was not granted: %s", request.Name, cause)
 }
@@ -339,7 +341,7 @@ func (s *session) onResult(a *acquire, r result) {
 		}
 		return
 	case code == pb.AcquireResult_ACQUIRE_RESULT_BUSY:
-		a.refuse(ErrBusy, "it is held by another owner")
+		a.refuse(ErrBusy, whyBusy)
 	case code == pb.AcquireResult_ACQUIRE_RESULT_CANCELLED && a.isEvicted:
 		a.fail(errRetry)
 	case code == pb.AcquireResult_ACQUIRE_RESULT_CANCELLED:

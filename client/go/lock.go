@@ -195,7 +195,7 @@ func (c *Client) explainTimeout(cause error, request *pb.AcquireRequest, a *acqu
 	case errors.Is(cause, context.Canceled), cause != nil && a == nil:
 		return notGranted(nil, request, cause.Error()).because(cause)
 	case a != nil && a.isQueued && a.session == c.session && a.session.isAttached && c.isReachable():
-		return notGranted(ErrBusy, request, "it is still held by another owner").because(cause)
+		return notGranted(ErrBusy, request, whyBusy).because(cause)
 	}
 	return notGranted(ErrUnavailable, request, "the cluster has not replied in time: "+c.describeOutage()).because(cause)
 }

@@ -147,7 +147,10 @@ std::optional<Objection> FindViolation(const Raft& raft, const Message& message)
   }
   const RaftLog& log = raft.log();
   if (IsFromLeader(message.body)) {
-    if (auto objection = to_sender(AgainstLeader(log, message.body))) return objection;
+    if (auto objection = to_sender(AgainstLeader(log, message.body))) {
+      objection->is_own_log_short = std::holds_alternative<Heartbeat>(message.body);
+      return objection;
+    }
     return message.term == raft.term() ? AgainstSecondLeader(raft, message.from) : std::nullopt;
   }
   if (message.term > raft.term()) return std::nullopt;

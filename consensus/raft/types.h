@@ -254,6 +254,8 @@ struct Objection {
   std::string why;  // for people
   // No correct member says so. False: it may be true, and one member's word is not enough for it.
   bool is_impossible = true;
+  // The sender counts on entries that this member lacks, so this member has probably lost them.
+  bool is_own_log_short = false;
   friend bool operator==(const Objection&, const Objection&) = default;
 };
 

@@ -69,7 +69,7 @@ HoldRecord FirstHold(const LockRecord& lock) {
 }
 
 const char* StateOf(const HoldRecord& hold) {
-  if (hold.is_closed) return "delayed";
+  if (hold.is_closed || hold.is_restored) return "delayed";
   if (hold.is_revoked) return "revoked";
   return hold.is_reserved ? "reserved" : "held";
 }
@@ -84,7 +84,7 @@ const char* StatusOf(const LockRecord& lock) {
   if (!lock.held) return "free";
   const bool is_delayed = !lock.holders.empty() && lock.holds == lock.holders.size() &&
                           std::all_of(lock.holders.begin(), lock.holders.end(),
-                                      [](const auto& h) { return h.is_closed; });
+                                      [](const auto& h) { return h.is_closed || h.is_restored; });
   return is_delayed ? "delayed" : "held";
 }
 

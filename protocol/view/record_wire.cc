@@ -131,7 +131,8 @@ std::vector<HoldRecord> HoldersOf(const client::pb::LockRecord& lock) {
                        .is_reserved = hold.token() == 0,
                        .is_closed = hold.is_closed(),
                        .is_revoked = hold.is_revoked(),
-                       .of = hold.of()});
+                       .of = hold.of(),
+                       .is_restored = hold.is_restored()});
   }
   if (holders.empty() && lock.status() == client::pb::LOCK_STATUS_HELD) {
     // A server that knows no others.

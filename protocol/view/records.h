@@ -43,6 +43,8 @@ struct HoldRecord {
   bool is_revoked = false;
   // The limit that the holder gave with `permits`. Zero if the node is too old to report it.
   uint64_t of = 0;
+  // A restore has ended its session, and it blocks the lock until `expiration_time`. It also counts as revoked.
+  bool is_restored = false;
 };
 
 // A request that waits for a lock.

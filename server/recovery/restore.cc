@@ -79,7 +79,7 @@ storage::StorageOptions MakeStorageOptions(const storage::DataDirectory& directo
 }
 
 std::string DelayAdvice(const state::LockDatabase& database, ClusterTime delayed_until) {
-  if (database.lock_count() == 0) return "";
+  if (database.CountHeldLocks() == 0) return "";
   return absl::StrCat(
       "These locks cannot be acquired for ", FormatDurationMs(delayed_until - database.time()),
       " after the new cluster starts. That is the longest TTL in\n"
@@ -105,7 +105,7 @@ std::string Report(const Config& config, const std::string& file, const LoadedSn
   return absl::StrCat(
       "restored ", config.data_dir, " for node ", config.node_id, " of a new cluster ",
       config.cluster_name, " from ", file, ": the state of cluster ", old_cluster, " after entry ",
-      backup.id.base.index, ", ", database.lock_count(), " held locks\n",
+      backup.id.base.index, ", ", database.CountHeldLocks(), " held locks\n",
       DelayAdvice(database, delayed_until), "Restore the same file for each of the nodes ",
       FormatPeers(config.peers), ", and start them all.\n",
       "Before that, let the longest TTL of your clients pass since the old cluster stopped: locks\n"
@@ -120,17 +120,20 @@ std::string StartAdvice(const Config& config, bool has_policy, std::vector<std::
   if (lacks_tls) {
     const std::vector<std::string> flags = NodeTlsFlags(kNodeTlsDirectory);
     command.insert(command.end(), flags.begin(), flags.end());
-    note = absl::StrCat(has_policy ? "\nThe backup contains a policy, which needs TLS."
-                                   : "\nLOCKD_CERTIFICATE does not name a node's certificate.",
-                        " Correct the three paths if the\nnode's TLS files are elsewhere.\n");
+    note = absl::StrCat(
+        has_policy ? "\nThe backup contains a policy, which needs TLS."
+                   : "\nLOCKD_CERTIFICATE does not name a node's certificate.",
+        " In this command, correct the three\npaths if the node's TLS files are elsewhere.\n");
   }
   if (config.peers.size() == 1) {
     absl::StrAppend(&note,
                     "\nIf the configuration file lists other nodes in `peers`, first remove them.\n"
                     "Otherwise this node grants no locks.\n");
   }
-  return absl::StrCat("Start this node with its service, or run as this user:\n\n  ",
-                      ForShell(command), "\n", note);
+  return absl::StrCat(
+      "Start this node with its service or pod, which keeps its settings. If it has neither, run "
+      "as this user:\n\n  ",
+      ForShell(command), "\n", note);
 }
 
 const EffectiveSetting& SettingOf(const ParsedCommandLine& restore, absl::string_view name) {

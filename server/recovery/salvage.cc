@@ -143,7 +143,7 @@ absl::StatusOr<std::string> Salvage(FileSystem* file_system, const std::string& 
       "saved the state of node ", head.identity.node_id, " of cluster ", head.identity.cluster_name,
       " (", head.identity.cluster_id, ") to ", file, ": entry ", base.index, " of term ", base.term,
       ", of which ", log.hard_state().commit, " are known to be committed; ",
-      (*database)->lock_count(), " held locks, ", (*database)->session_count(),
+      (*database)->CountHeldLocks(), " held locks, ", (*database)->session_count(),
       " sessions, digest ", state::ToText((*database)->digest()), "\n",
       "To create a new cluster from it, see lockd restore --help. Never start a node of the "
       "old cluster again\n");

@@ -42,7 +42,9 @@ HoldView ViewOf(const Tables& tables, const HoldRecord& hold) {
   const SessionSlot slot = tables.sessions.Find(hold.session);
   if (slot != kNoRecord) view.owner_id = tables.sessions[slot].owner_id;
   if (hold.session_slot != kNoRecord) {
-    end = tables.sessions[hold.session_slot].effective_deadline();
+    const Session& session = tables.sessions[hold.session_slot];
+    end = session.effective_deadline();
+    view.is_restored = session.ended && session.end_reason == SessionEndReason::kRefounded;
     // The last of several names has the maximum.
     const HoldSlot whole = tables.sessions.FindHold(hold.session_slot, hold.acquire);
     if (whole != kNoRecord) {
@@ -516,6 +518,14 @@ bool LockDatabase::NextSnapshotPiece(size_t bytes_max, std::string* piece) {
 void LockDatabase::CancelSnapshot() {
   tables_.set_snapshot(nullptr);
   snapshot_.reset();
+}
+
+uint64_t LockDatabase::CountHeldLocks() const {
+  const Slab<HoldRecord>& slab = tables_.locks.hold_slab();
+  uint64_t count = 0;
+  for (const HoldSlot hold : slab.live_slots())
+    count += slab[hold].state() == HoldState::kHeld ? 1 : 0;
+  return count;
 }
 
 ClusterTime LockDatabase::PrepareRefounding() {

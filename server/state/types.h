@@ -577,6 +577,7 @@ struct HoldView {
                              // session is renewed; of a closed one: when the name opens
   std::string value;
   bool is_revoked = false;
+  bool is_restored = false;  // A restore has ended its session.
 };
 // A lock and the oldest of its holds. If it is free, all of the HoldView is empty.
 struct LockView : HoldView {

@@ -58,7 +58,7 @@ def query(expression):
 class Operator(HostsTest):
     def setUp(self):
         self.pages = {page.stem: page for page in [*PAGES.glob("*.md"), *REFERENCE_PAGES]
-                      if page.stem != "several-clusters"}  # tests/docs/move_prefix_test.py follows that page.
+                      if page.stem not in ("load-test", "several-clusters")}  # tests/docs follows those pages.
         self.not_run = {text for page in self.pages.values() for language, text in read_blocks(page) if language == "sh"}
         self.desk = self.host("workstation", WORKSTATION, has_package_lists=True)
         self.nodes = {number: self.host(f"node-{number}", f"10.0.0.{number}") for number in (1, 2, 3, 4)}

@@ -123,23 +123,23 @@ std::string DurationRange::ToString() const {
                       FormatDurationMs(max_ms));
 }
 
+std::string TakeDuration(const std::string& text, const DurationRange& range,
+                         std::chrono::milliseconds* value) {
+  const absl::StatusOr<int64_t> parsed = ParseDuration(text, range);
+  if (!parsed.ok()) return absl::StrCat(parsed.status().message(), "; allowed: ", range.ToString());
+  const bool is_zero_meant = range.zero_allowed && *parsed == 0;
+  if (!is_zero_meant && (*parsed < range.min_ms || *parsed > range.max_ms)) {
+    return absl::StrCat(text, " is out of range; allowed: ", range.ToString());
+  }
+  *value = std::chrono::milliseconds(*parsed);
+  return "";
+}
+
 CLI::Option* AddDuration(CLI::App& app, const std::string& name, std::chrono::milliseconds* value,
                          const DurationRange& range, const std::string& help) {
-  const std::string allowed = range.ToString();
-  return AddText(app, name, "DUR", absl::StrCat(help, " (", allowed, ")"),
-                 [value, range, allowed](const std::string& text) -> std::string {
-                   const absl::StatusOr<int64_t> parsed = ParseDuration(text, range);
-                   if (!parsed.ok()) {
-                     return absl::StrCat(std::string(parsed.status().message()),
-                                         "; allowed: ", allowed);
-                   }
-                   const bool is_zero_meant = range.zero_allowed && *parsed == 0;
-                   if (!is_zero_meant && (*parsed < range.min_ms || *parsed > range.max_ms)) {
-                     return absl::StrCat(text, " is out of range; allowed: ", allowed);
-                   }
-                   *value = std::chrono::milliseconds(*parsed);
-                   return "";
-                 });
+  return AddText(
+      app, name, "DUR", absl::StrCat(help, " (", range.ToString(), ")"),
+      [value, range](const std::string& text) { return TakeDuration(text, range, value); });
 }
 
 CLI::Option* AddCount(CLI::App& app, const std::string& name, uint64_t* value, uint64_t min,

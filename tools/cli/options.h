@@ -55,6 +55,9 @@ struct DurationRange {
   // "1s..1h", "0ms or 3s..1h"
   [[nodiscard]] std::string ToString() const;
 };
+// Stores the duration in `value`, or returns what is wrong with the text.
+[[nodiscard]] std::string TakeDuration(const std::string& text, const DurationRange& range,
+                                       std::chrono::milliseconds* value);
 CLI::Option* AddDuration(CLI::App& app, const std::string& name, std::chrono::milliseconds* value,
                          const DurationRange& range, const std::string& help);
 CLI::Option* AddCount(CLI::App& app, const std::string& name, uint64_t* value, uint64_t min,

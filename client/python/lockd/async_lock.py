@@ -89,7 +89,7 @@ class AsyncLock(BaseLock):
         self._check_process()
         if self._is_in_block(caller) or (self._explicit and not self._explicit.is_given_up):
             self._record_failure(caller)
-            raise RuntimeError(f"lock '{self.name}' is already in use: call lock() for each acquisition, or share the "
+            raise RuntimeError(f"lock '{self._spec.shown}' is already in use: call lock() for each acquisition, or share the "
                                "object through `async with`")
         hold = self._explicit = Hold(self._spec, current_task(), self)
         hold.caller = caller

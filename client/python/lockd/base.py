@@ -179,7 +179,7 @@ class BaseLock:
         """
         hold = self._acquired_hold()
         if hold.block:
-            raise RuntimeError(f"lock '{self.name}' cannot be handed on, because the end of its block will release it: "
+            raise RuntimeError(f"lock '{self._spec.shown}' cannot be handed on, because the end of its block will release it: "
                                "acquire it without a `with` statement")
         hold.owner = hold.caller = nobody
         return self
@@ -194,7 +194,7 @@ class BaseLock:
     def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
         hold = None if is_finalizing() else getattr(self, "_latest", None)
         if hold and not hold.is_release_started and self._remaining(hold):
-            message = f"lock '{self.name}' was dropped without release(); it stays held until its client is closed"
+            message = f"lock '{self._spec.shown}' was dropped without release(); it stays held until its client is closed"
             self._driver.submit(Warn(f"{message}. As a decorator and under time limits, use @client.locked(); with "
                                      "`await`, use AsyncClient"))
             warnings.warn(message, ResourceWarning, stacklevel=2)
@@ -205,7 +205,7 @@ class BaseLock:
     def _acquired_hold(self) -> Hold:
         hold = self._hold()
         if hold is None:
-            raise RuntimeError(f"lock '{self.name}' has not been acquired: use `async with` or `await`")
+            raise RuntimeError(f"lock '{self._spec.shown}' has not been acquired: use `async with` or `await`")
         return hold
 
     def _remaining(self, hold: Hold) -> float:
@@ -214,13 +214,13 @@ class BaseLock:
     def _check_process(self) -> None:
         if self._driver.is_inherited():
             if self._latest:
-                raise LockLost(f"lock '{self.name}' belongs to the process that this one was forked from: call lock() again")
+                raise LockLost(f"lock '{self._spec.shown}' belongs to the process that this one was forked from: call lock() again")
             self._driver = self._client._driver  # The object was created before the fork, but never acquired.
 
     def _loss(self, hold: Hold) -> LockLost:
         cause = hold.loss or ("it was released" if hold.is_given_up else "its maximum hold time is over"
                               if clock.now() >= hold.ends_at else "the session was not renewed in time")
-        return LockLost(f"lock '{self.name}' is lost: {cause}")
+        return LockLost(f"lock '{self._spec.shown}' is lost: {cause}")
 
     def _excuse_lost_term(self) -> bool:
         """If this lock of an election was lost, logs the exception that is being handled, and returns True."""
@@ -267,7 +267,7 @@ class BaseLock:
         """Returns the hold for a new block. The caller must acquire it unless it `is_done`."""
         self._check_process()
         if self._is_in_block(block.owner):
-            raise RuntimeError(f"lock '{self.name}' is not re-entrant: the caller is already inside a block of the same "
+            raise RuntimeError(f"lock '{self._spec.shown}' is not re-entrant: the caller is already inside a block of the same "
                                "lock object. Use rlock() to nest it")
         hold = self._explicit
         if hold and self._may_take_over(hold, block.owner):
@@ -311,7 +311,7 @@ class BaseLock:
         own = self._own.get(self._owner())
         holds = [own] if own and own in self._in_block else list(self._in_block)
         if len(holds) > 1:
-            raise RuntimeError(f"lock '{self.name}' was not released: several blocks are running, and the caller has "
+            raise RuntimeError(f"lock '{self._spec.shown}' was not released: several blocks are running, and the caller has "
                                "entered none of them. Call lock() once for each block")
         return holds[0] if holds else self._acquired_hold()
 

@@ -7,6 +7,7 @@ import threading
 import time
 
 from . import clock
+from .errors import one_line
 from .holds import Callback, Hold
 
 LOG = logging.getLogger("lockd")
@@ -18,6 +19,16 @@ _RUNNING: dict[Callback, object] = {}  # the jobs that have not returned, each w
 _IS_CALLBACK = contextvars.ContextVar("lockd.is_callback", default=False)
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_RUNNING.clear)
+
+
+def _keep_on_one_line(record: logging.LogRecord) -> bool:
+    message = record.getMessage()
+    if one_line(message) != message:
+        record.msg, record.args = one_line(message), ()
+    return True
+
+
+LOG.addFilter(_keep_on_one_line)
 
 
 def _spawn(function: Callback) -> None:
@@ -83,7 +94,7 @@ def report_losses(holds: list[Hold], driver: object) -> None:
 
 
 def log_losses(holds: list[Hold], driver: object) -> None:
-    messages = [f"lost the lock '{hold.spec.name}': {hold.loss}" for hold in holds[:_NAMES_LOGGED_MAX]]
+    messages = [f"lost the lock '{hold.spec.shown}': {hold.loss}" for hold in holds[:_NAMES_LOGGED_MAX]]
     if len(holds) > len(messages):
         messages.append(f"lost {len(holds) - len(messages)} more locks")
     warn(messages, driver)

@@ -266,11 +266,12 @@ class Driver:
             # A block that starts now either sees the loss, or is seen by the second read of `hold.block`. One that ends
             # because of the loss is seen by the first.
             block, is_open = hold.block, not hold.is_release_started
-            if is_open and not hold.loss:
+            is_lost_now = is_open and not hold.loss
+            if is_lost_now:
                 hold.loss = "its client was closed"
                 closed.append(hold)
             block = block or hold.block
-            if is_open and (block or hold.may_be_used_beside(close.caller, running)):
+            if (is_open and block) or (is_lost_now and hold.may_be_used_beside(close.caller, running)):
                 if not block:  # Its release may never come.
                     self._machine.stop_renewals(hold)
                 hold.lost_until_ms = hold.lost_until_ms or NEVER
@@ -354,7 +355,7 @@ class Driver:
                 self._holds_by_name.setdefault(name, set()).add(hold)
                 self._names_of_parent.discard(name)
         elif hold.failure.kind is TimedOut and hold.is_blocked_by(self.own_holds(hold)):
-            hold.failure = Failure(TimedOut, f"lock '{hold.spec.name}' is held by this same {hold.owner_kind}. {hold.advice()}")
+            hold.failure = Failure(TimedOut, f"lock '{hold.spec.shown}' is held by this same {hold.owner_kind}. {hold.advice()}")
 
     def _check_wait(self, request: Hold, now: float, is_new: bool) -> None:
         """Fails a task that waits for its own hold, or warns once of a wait for this client. Threads fail themselves."""
@@ -375,7 +376,7 @@ class Driver:
         else:
             holder = ""
         if holder and not is_new:
-            self._warn_of_wait(f"still waiting for lock '{request.spec.name}', which {holder}", now)
+            self._warn_of_wait(f"still waiting for lock '{request.spec.shown}', which {holder}", now)
         else:
             self._waits.append((now + _WAIT_CHECK_INTERVAL, request))
 

@@ -1,5 +1,13 @@
 """The exceptions of the package."""
 
+_LINE_BREAKERS = {code: "".join(f"\\x{byte:02x}" for byte in chr(code).encode())
+                  for code in (*range(0x20), *range(0x7f, 0xa0), 0x2028, 0x2029)}
+
+
+def one_line(text: str) -> str:
+    """Escapes control characters as lockctl does, so that a name cannot forge a line of a log."""
+    return text.translate(_LINE_BREAKERS)
+
 
 class LockdError(Exception):
     """The base class of all exceptions below."""

@@ -98,5 +98,5 @@ class Hold(Acquire):
                 f"only if both use rlock() with the same client, names and modes, {scope}")
 
     def describe_deadlock(self) -> str:
-        return (f"lock '{self.spec.name}' is already held by this {self.owner_kind}, so the request would wait forever. "
+        return (f"lock '{self.spec.shown}' is already held by this {self.owner_kind}, so the request would wait forever. "
                 + self.advice())

@@ -6,6 +6,7 @@ import ssl
 from pathlib import Path
 from typing import NamedTuple
 
+from .callbacks import LOG
 from .core.link import LinkIdentity
 from .endpoints import Endpoint
 from .tls_files import File, TlsFiles, check_secret_path, read_files, remake_context, tls_context
@@ -93,6 +94,8 @@ def find_identity(tls: ssl.SSLContext | None, token_file: File | None) -> Identi
     if tls is not None and not hasattr(tls, "wrap_bio"):  # gevent and eventlet replace the class ssl.SSLContext.
         raise TypeError(f"tls must be an ssl.SSLContext, such as lockd.tls_context('authority.crt'), not {tls!r}")
     authority, certificate, key = (os.environ.get(f"LOCKD_{name}") or None for name in ("AUTHORITY", "CERTIFICATE", "KEY"))
+    if tls is None and key and not certificate and not authority:
+        LOG.warning("ignoring LOCKD_KEY, and connecting without TLS; also set LOCKD_CERTIFICATE and LOCKD_AUTHORITY")
     if tls is None and authority:
         tls = tls_context(authority, certificate, key)
     token_file = token_file or os.environ.get("LOCKD_TOKEN_FILE")

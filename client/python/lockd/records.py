@@ -64,7 +64,7 @@ def hold_end(number: int) -> str:
 def lock_info(record: Any, name: bytes) -> LockInfo:
     # A node at feature level 1 describes its only hold in the record itself.
     holds = record.holds or ([record] if record.status == pb.LOCK_STATUS_HELD else [])
-    live = [hold for hold in holds if not getattr(hold, "is_closed", False)]
+    live = [hold for hold in holds if not getattr(hold, "is_closed", False) and not getattr(hold, "is_restored", False)]
     holders = tuple(
         Holder(decode(hold.owner_id), hold.session_id, hold.token, _MODES.get(hold.mode, "unknown"),
                getattr(hold, "permits", 0), getattr(hold, "value", b""),

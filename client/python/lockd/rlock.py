@@ -39,7 +39,7 @@ class _BaseRLock(Generic[L]):
         entries = ([entry for _, entry in self._open_in(scopes) if entry in self._entries][:1]
                    or [entry for entry in list(self._entries) if entry.lock._in_block])
         if not entries:
-            raise RuntimeError(f"re-entrant lock '{self._spec.name}' has no block that could end")
+            raise RuntimeError(f"re-entrant lock '{self._spec.shown}' has no block that could end")
         return entries
 
     def _add(self, entry: _Entry[L]) -> None:
@@ -115,6 +115,6 @@ class AsyncRLock(_BaseRLock[AsyncLock]):
         # The event loop closes an abandoned generator in a new task, so the frame comes first.
         entries = self._ending([*stacks.callers()[:1], current_task()])
         if len({entry.lock for entry in entries}) > 1:
-            raise RuntimeError(f"re-entrant lock '{self._spec.name}' must be left by the task that entered it")
+            raise RuntimeError(f"re-entrant lock '{self._spec.shown}' must be left by the task that entered it")
         if self._remove(entries[-1]):
             await entries[-1].lock.__aexit__(*exception)

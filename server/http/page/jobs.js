@@ -20,7 +20,7 @@ export function markerOf({lock_id, holders: [hold]}) {
 }
 
 /** @param {JobRun | null} run @param {number} now */
-const runCell = (run, now) => run ? [`${duration(now - run.timestamp)} ago `, dim("(", shown(run.period), ")")] : dim("none");
+const runCell = (run, now) => run ? [`${duration(now - run.timestamp)} ago `, dim("(period ", shown(run.period), ")")] : dim("none");
 
 /** @param {Overview} overview @param {number} now */
 export function jobsCard({jobs: {listed, counts, is_complete}}, now) {

@@ -134,7 +134,7 @@ void Clients::ScanHolds() {
 // Waits until the node serves, because the replay of a log passes through earlier memberships.
 void Clients::CheckSoleVoter() {
   const std::string& refusal = peers_.sole_voter_refusal();
-  if (!context_.is_serving || refusal == logged_sole_voter_refusal_) return;
+  if (!(context_.is_serving || context_.is_stray) || refusal == logged_sole_voter_refusal_) return;
   logged_sole_voter_refusal_ = refusal;
   if (refusal.empty()) {
     context_.outbox.Note("this node grants locks again");

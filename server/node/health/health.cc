@@ -150,6 +150,8 @@ void Health::FindLeaderProblems(Problems* problems) const {
   const raft::Raft& raft = *context_.raft;
   if (context_.is_loading) {
     problems->Set("loading", "this node is loading its snapshot");
+  } else if (context_.is_stray) {
+    problems->Set("not_joined", peers_.sole_voter_refusal());
   } else if (formation_.is_forming() || !formation_.participates()) {
     const std::string reason = formation_.WaitsFor();
     problems->Set("not_joined", absl::StrCat("this node has not joined a cluster yet",

@@ -499,7 +499,10 @@ void PeerLinks::OnObjection(const raft::Objection& objection) {
     if (link != links_.end()) {
       Dismiss(link->first, pb::ERROR_CODE_PROTOCOL,
               absl::StrCat("node ", options_.node_id,
-                           " received a message that violates the protocol: ", objection.why));
+                           objection.is_own_log_short
+                               ? " lacks entries that it has acknowledged: "
+                               : " received a message that violates the protocol: ",
+                           objection.why));
     }
   }
   Alarms& alarms = alarms_[objection.to];
@@ -509,9 +512,14 @@ void PeerLinks::OnObjection(const raft::Objection& objection) {
   }
   alarms.next_at = now_ + kAlarmMs * kNanosPerMilli;
   const uint64_t others = std::exchange(alarms.passed_over, 0);
+  const std::string finding =
+      objection.is_own_log_short
+          ? absl::StrCat(
+                "this node lacks entries that it has acknowledged to node ", objection.to,
+                ", probably because its data directory is an old copy, and must be replaced: ")
+          : absl::StrCat("node ", objection.to, " sent a message that was rejected: ");
   outbox_.Warn(
-      absl::StrCat("ALARM: node ", objection.to,
-                   " sent a message that was rejected: ", objection.why,
+      absl::StrCat("ALARM: ", finding, objection.why,
                    others == 0 ? std::string()
                                : absl::StrCat(" (and ", others, " times since the last alarm)"),
                    objection.is_impossible ? "; its connection is closed" : "",

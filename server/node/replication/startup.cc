@@ -109,10 +109,13 @@ void Startup::UseLoadedSnapshot() {
   context_.ReplaceDatabase(load_->Take(), snapshot.base);
   context_.is_loading = false;
   load_.reset();
-  context_.outbox.Note(absl::StrCat("state after entry ", snapshot.base.index,
-                                    " loaded: ", context_.database->lock_count(), " locks, ",
-                                    context_.database->session_count(), " sessions"));
-  if (context_.database->cluster_id().is_zero()) {
+  // lockd-restore-drill compares this number with the one that the restore has printed.
+  const bool is_backup = context_.database->cluster_id().is_zero();
+  const uint64_t locks =
+      is_backup ? context_.database->CountHeldLocks() : context_.database->lock_count();
+  context_.outbox.Note(absl::StrCat("state after entry ", snapshot.base.index, " loaded: ", locks,
+                                    " locks, ", context_.database->session_count(), " sessions"));
+  if (is_backup) {
     // The snapshot is a restored backup, which must not be sent to other nodes. If the new cluster
     // has been bootstrapped since, its members are in the log.
     files_.Forget(snapshot);

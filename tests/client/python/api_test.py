@@ -57,6 +57,27 @@ class FeaturesTest(WithClients):
         self.assertEqual([(each.status, each.holders) for each in self.client.list("daily")], [("delayed", ())])
         self.assertRaises(lockd.TimedOut, self.rival.lock, "daily", wait=0)
 
+    def test_a_try_of_a_delayed_name_blames_no_holder(self) -> None:
+        self.client.lock("delayed", at_least=60).release()
+        with self.assertRaisesRegex(lockd.TimedOut, "'delayed' is held or delayed.*lockctl explain"):
+            self.rival.lock("delayed", wait=0)
+
+    def test_a_name_forges_no_line_of_a_log(self) -> None:
+        name, shown = "a\nforged\u2028", r"'a\x0aforged\xe2\x80\xa8'"
+        with self.assertLogs("lockd") as logs, self.assertRaises(lockd.LockLost) as lost, self.client.lock(name) as lock:
+            self.assertEqual(lock.name, name)
+            with self.assertRaises(lockd.TimedOut) as busy:
+                self.rival.lock(name, wait=0)
+            self.cluster.ask("unlock", name)
+            self.assertTrue(eventually(lambda: logs.output))
+        for text in logs.output[0], str(lost.exception), str(busy.exception):
+            self.assertIn(shown, text)
+
+    def test_a_key_alone_draws_a_warning(self) -> None:
+        with mock.patch.dict("os.environ", LOCKD_KEY="a.key"), self.assertLogs("lockd") as logs:
+            find_identity(None, None)
+        self.assertIn("ignoring LOCKD_KEY", logs.output[0])
+
     def test_watch_starts_with_the_holds_and_then_reports_changes(self) -> None:
         with self.client.lock("w/old", of=2) as first, self.client.lock("w/old", of=2) as second:
             watch = self.rival.watch(prefix="w/")

@@ -28,7 +28,7 @@ class RulesTest(unittest.TestCase):
         lock = self.client.lock("a", max_hold=3600)
         self.assertRaisesRegex(lockd.Deadlock, "hand_on", self.client.lock, "a")
         self.assertIs(lock.hand_on(), lock)
-        self.assertRaisesRegex(lockd.TimedOut, "another owner", self.client.lock, "a", wait=0)
+        self.assertRaisesRegex(lockd.TimedOut, "is held or delayed", self.client.lock, "a", wait=0)
         self.threads.submit(lambda: eventually(lambda: self.client.get("a").waiters) and lock.release())
         with self.client.lock("a") as second:
             self.assertRaisesRegex(RuntimeError, "cannot be handed on", second.hand_on)

@@ -192,6 +192,13 @@ class Access(ApiTest):
 
 
 class Transport(ApiTest):
+    def test_the_metrics_count_the_handshakes_of_the_api_port(self):
+        cluster = SecureCluster(self, 1)
+        before = cluster.metric(0, "tls_handshakes_total")
+        for _ in range(20):
+            self.expect(self.caller(cluster, 0, "admin").get("/v1/locks/a"), "200")
+        self.assertTrue(eventually(lambda: cluster.metric(0, "tls_handshakes_total") - before >= 20))
+
     def test_a_node_with_tls_refuses_plain_http_and_callers_without_a_trusted_certificate(self):
         cluster = SecureCluster(self, 3, "--client-certificates=required")
         foreign = SecureCluster(self, 1)

@@ -19,7 +19,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
-#include "client/calls/call.h"
+#include "client/calls/client_shared.h"
 #include "consensus/storage/data_directory.h"
 #include "consensus/storage/posix_file_system.h"
 #include "protocol/base/exit_status.h"

@@ -35,6 +35,11 @@ std::string Remark(const HoldRecord& hold, const cli::Screen& screen) {
                         " has ended, but delays the lock until ", ShownTime(hold.expiration_time),
                         " (--at-least, --lock-delay).\n");
   }
+  if (hold.is_restored) {
+    return absl::StrCat("The hold with token ", hold.token,
+                        " is from before a restore, and delays the lock until ",
+                        ShownTime(hold.expiration_time), ".\n");
+  }
   if (hold.is_revoked) {
     return absl::StrCat("An operator has revoked the hold with token ", hold.token,
                         ". The lock is released when its owner confirms the loss, or at ",

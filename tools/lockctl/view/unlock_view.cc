@@ -17,6 +17,7 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr size_t kTokensShown = 5;
+constexpr int64_t kLongRevocationMs = 15'000;  // beyond the default TTL
 
 UnlockChoice NoHold(int exit_status, std::string refusal) {
   return {.refusal = std::move(refusal), .exit_status = exit_status};
@@ -137,11 +138,18 @@ Json ToJson(const Unlocked& unlocked) {
 std::string ToText(const Unlocked& unlocked, const cli::Screen& screen) {
   const std::string past =
       absl::StrCat(cli::Shown(unlocked.lock_id, screen), " ", ShownPast(unlocked, screen), "\n");
+  const bool was_alone =
+      !unlocked.hold.session_id.is_zero() && unlocked.hold.mode == LockMode::kExclusive;
   if (unlocked.record.status != UnlockStatus::kRevoked) {
-    return absl::StrCat(past, "The lock is now free, or has passed to the next waiter.\n");
+    return past + (was_alone ? "The lock is now free, or has passed to the next waiter.\n"
+                             : "This hold has ended. Any other holds of the lock remain.\n");
   }
-  return absl::StrCat(past, "The lock is released when its owner confirms the loss, or in ",
-                      ShownWithin(unlocked.record.free_in_ms), " at the latest.\n");
+  const bool is_long = unlocked.record.free_in_ms > kLongRevocationMs;
+  return absl::StrCat(
+      past, was_alone ? "The lock is released" : "This hold ends",
+      " when its owner confirms the loss, or in ", ShownWithin(unlocked.record.free_in_ms),
+      " at the latest.\n",
+      is_long ? "If the owner is certainly dead, repeat this command with --now.\n" : "");
 }
 
 Json ToJson(const EndedSession& ended) {

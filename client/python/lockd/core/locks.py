@@ -21,12 +21,13 @@ def refusal(error: Any) -> type[LockdError]:
 
 
 def not_granted(kind: type[LockdError], acquire: Acquire, cause: str) -> Failure:
-    return Failure(kind, f"lock '{acquire.spec.name}' was not granted: {cause}")
+    return Failure(kind, f"lock '{acquire.spec.shown}' was not granted: {cause}")
 
 
 def busy(acquire: Acquire) -> Failure:
-    wait = acquire.spec.wait
-    return Failure(TimedOut, f"lock '{acquire.spec.name}' is held by another owner" + (f" after {wait:g} s" if wait else ""))
+    after = f"gave up after {acquire.spec.wait:g} s; " if acquire.spec.wait else ""
+    return Failure(TimedOut, f"lock '{acquire.spec.shown}' is held or delayed, or an earlier request waits for it; "
+                             f"{after}see lockctl explain")
 
 
 class _Attempt:
@@ -87,7 +88,7 @@ class Locks:
 
     def warn_of_releases(self, cause: str) -> None:
         """Logs the releases that callers still wait for."""
-        names = [attempt.spec.name for attempt in self._attempt_of.values()
+        names = [attempt.spec.shown for attempt in self._attempt_of.values()
                  if any(not release.is_done for release in attempt.releases or ())]
         if names:
             others = f" and {len(names) - 1} more" if len(names) > 1 else ""
@@ -158,7 +159,7 @@ class Locks:
         self._attempt_of.clear()
         for subject in [each[2] for each in self._urgent] + [each.subject for each in self.window.unanswered.values()]:
             if isinstance(subject, SetValue):
-                self._outputs.complete(subject, Failure(LockLost, f"lock '{subject.acquire.spec.name}' is lost: {cause}"))
+                self._outputs.complete(subject, Failure(LockLost, f"lock '{subject.acquire.spec.shown}' is lost: {cause}"))
 
     # ---- Sending
 
@@ -263,7 +264,7 @@ class Locks:
             if acquire := self._forget(subject):
                 self._outputs.complete(acquire, not_granted(refusal(error), acquire, cause))
         elif mutation.opcode == wire.SET_VALUE:
-            message = f"the value of lock '{subject.acquire.spec.name}' was not set: {cause}"
+            message = f"the value of lock '{subject.acquire.spec.shown}' was not set: {cause}"
             self._outputs.complete(subject, Failure(refusal(error), message))
         else:  # Only the end of the session can free the lock now.
             self.fatal_error = f"the cluster refused a release or cancellation: {cause}"
@@ -353,7 +354,7 @@ class Locks:
             self._report_end(acquire, subject)
 
     def _on_value_set(self, change: SetValue, reply: Any) -> None:
-        name, failure = change.acquire.spec.name, None
+        name, failure = change.acquire.spec.shown, None
         if reply.result == pb.SET_VALUE_RESULT_LIMIT:
             cause = wire.text(reply.limit_message) or "the cluster has no room for more values"
             failure = Failure(Unavailable, f"the value of lock '{name}' was not set: {cause}")

@@ -107,12 +107,15 @@ class Machine:
             link.greet(identity, self.cluster_id)
 
     def receive(self, link_id: int, data: bytes, now: float) -> None:
+        """`data` is empty if only a part of the TLS handshake has arrived."""
         link = self._find_link(link_id)
         if link is None:
             return
         self._check_leases(now)
         if not link.is_relay:
             link.on_heard(now)
+        if not data and link.slot and not link.hello:
+            self._finder.on_handshake(link, now, any(session.locks.has_holds() for session in self._sessions))
         try:
             for opcode, request_id, message in link.decoder.feed(data):
                 if link is self._link:
@@ -219,7 +222,7 @@ class Machine:
             session.locks.set_value(change)
         else:
             cause = acquire.loss or "it was released"
-            self.outputs.complete(change, Failure(LockLost, f"lock '{acquire.spec.name}' is lost: {cause}"))
+            self.outputs.complete(change, Failure(LockLost, f"lock '{acquire.spec.shown}' is lost: {cause}"))
 
     def _complete_drains(self) -> None:
         for session in self._sessions:
@@ -254,11 +257,11 @@ class Machine:
         elif isinstance(operation, Call):
             self.fail(operation, Failure(Unavailable, f"{operation.subject}: {operation.throttle or cause}"))
         elif isinstance(operation, SetValue):
-            message = f"the new value of lock '{operation.acquire.spec.name}' is not confirmed: {cause}"
+            message = f"the new value of lock '{operation.acquire.spec.shown}' is not confirmed: {cause}"
             self.outputs.complete(operation, Failure(Unavailable, message))
         else:  # The caller stops waiting, but the release is repeated for as long as the session lives.
             if isinstance(operation, Release):
-                name = operation.acquire.spec.name
+                name = operation.acquire.spec.shown
                 self.outputs.warnings.append(f"the release of lock '{name}' is not confirmed, and continues: {cause}")
             else:  # After a Drain, the process may end before its releases time out.
                 for session in self._sessions:
@@ -282,7 +285,7 @@ class Machine:
         interval = min(self._config.timeout, _WARN_AFTER)
         if not is_waiting and now >= max(acquire.submitted_at + interval, self._warned_at + 60):
             self._warned_at = now
-            self.outputs.warnings.append(f"still waiting for lock '{acquire.spec.name}': {cause}")
+            self.outputs.warnings.append(f"still waiting for lock '{acquire.spec.shown}': {cause}")
         wait_ends_at = acquire.wait_until + _REPLY_SLACK
         self._set_timer(acquire, min(give_up_at, now + interval, wait_ends_at if now < wait_ends_at else NEVER))
 

@@ -4,7 +4,7 @@ from typing import Any, NamedTuple
 
 from .. import lock_pb2 as pb
 from ..endpoints import Endpoint
-from ..errors import LockdError
+from ..errors import LockdError, one_line
 from .lease import Lease
 from .wire import ABANDON, text
 
@@ -40,6 +40,10 @@ class Spec(NamedTuple):
     @property
     def name(self) -> str:
         return ", ".join(text(name) for name, _ in self.claims)
+
+    @property
+    def shown(self) -> str:
+        return one_line(self.name)
 
     def to_request(self) -> Any:
         name, mode = self.claims[0]

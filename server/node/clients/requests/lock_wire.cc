@@ -144,7 +144,8 @@ void FillHold(const state::HoldView& view, pb::HoldRecord* record) {
   record->set_timestamp(view.granted_wall.value());
   record->set_expiration_time(view.expiration_wall.value());
   record->set_is_closed(view.state == state::HoldState::kClosed);
-  record->set_is_revoked(view.is_revoked);
+  record->set_is_revoked(view.is_revoked || view.is_restored);
+  record->set_is_restored(view.is_restored);
 }
 
 // All but the records of its holds.

@@ -137,6 +137,14 @@ TEST_F(LyingMember, LosesItsLinkWithAReasonAndEndsNobody) {
   env_.ExpectSameState();
 }
 
+TEST_F(LyingMember, ACommitBeyondTheOwnLogPointsToAnOldCopyOfTheDirectory) {
+  pb::Heartbeat heartbeat;
+  heartbeat.set_term(term() + 1);
+  heartbeat.set_commit(1'000'000);
+  Say(told_, heartbeat);
+  EXPECT_TRUE(env_.Noted(told_, "ALARM: this node lacks entries that it has acknowledged"));
+}
+
 TEST_F(LyingMember, DoesNotEndAllElectionsByATermWithoutANextOne) {
   pb::Heartbeat heartbeat;
   heartbeat.set_term(UINT64_MAX);

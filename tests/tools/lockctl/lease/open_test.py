@@ -3,12 +3,13 @@ import signal
 import threading
 from concurrent.futures import Future
 
+import lockd
 from forwarder import HEADER_BYTES, Stream, frames
 from lease_test import Relay
 from lockctl_runs import LockctlTest, run_side_by_side
 from lockd.core import wire
 from lockd.lock_pb2 import OpenSessionReply, OpenSessionRequest
-from nodes import TIMEOUT, eventually
+from nodes import TIMEOUT, Cluster, eventually
 
 
 class DelayingRelay(Relay):
@@ -90,6 +91,13 @@ class OpenTest(LockctlTest):
         relay.drops_other_opens = True
         self.start("lock", "a", relay.flag, "--", "true").exits(123).expect("may still be granted")
         self.assertTrue(relay.deliver())
+
+    def test_an_open_that_a_full_node_refuses_is_not_reported_as_unanswered(self) -> None:
+        full = Cluster(self, 1, "--segment-bytes=1MiB", "--client-connections-max=16")
+        for _ in range(16):
+            self.enterContext(self.enterContext(lockd.Client(full.endpoints, ttl=600)).lock("held", shared=True))
+        run = self.start("lock", "a", "--try", "--timeout=2s", "--endpoints", full.endpoints[0], "--", "true").exits(123)
+        self.assertNotIn("may still be granted", run.expect("at most 16 client connections").err)
 
     def test_the_report_of_a_lease_names_the_time_of_an_unconfirmed_grant(self) -> None:
         relay = DelayingRelay(self)

@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import unittest
+from pathlib import Path
 
 from fake_node import HANG_UP, READ_SNAPSHOT, TAKE_SNAPSHOT, FakeNode
 from lockctl_runs import LockctlTest
@@ -85,6 +86,14 @@ class SnapshotTest(LockctlTest):
         waiter.exits(0)
         self.assertEqual([(lock["lock_id"], lock["status"]) for lock in self.read("list")], [("common", "held"), ("done", "delayed")])
         self.assertEqual(json.loads(self.shell(f"{command} --json").stdout), {"holds_ended": 0})
+
+    def test_a_restore_counts_no_markers_and_lists_blocked_locks_as_delayed(self):
+        self.hold("held")
+        self.shell(f"lockctl once job --every 1h -- true && {SAVE} backup")
+        self.assertIn("1 of 1 locks", self.shell(f"{Path(__file__).parents[4]}/tools/package/lockd-restore-drill backup").stdout)
+        self.assertIn(" 1 held locks", self.cluster.restore(0, "backup"))
+        self.assertEqual({lock["status"] for lock in json.loads(self.shell("lockctl list --json --timeout 30s").stdout)}, {"delayed"})
+        self.assertIn("from before a restore", self.shell("lockctl get held").stdout)
 
     def test_the_printed_command_is_refused_by_a_cluster_that_was_not_restored(self):
         self.hold("live")

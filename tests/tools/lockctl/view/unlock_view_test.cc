@@ -98,8 +98,12 @@ TEST(UnlockView, SaysWhoseItWasAndWhenItIsFree) {
             R"({"lock_id":"a","result":"revoked","token":"7","session_id":"107",)"
             R"("owner_id":"web-7","free_in_ms":10050,"lock_id_text":"a",)"
             R"("owner_id_text":"web-7"})");
+  unlocked.record.free_in_ms = 900'000;
+  EXPECT_THAT(ToText(unlocked), HasSubstr("with --now"));
   unlocked.record = {.status = UnlockStatus::kFreed};
   EXPECT_THAT(ToText(unlocked), HasSubstr("now free"));
+  unlocked.hold.mode = LockMode::kShared;
+  EXPECT_THAT(ToText(unlocked), Not(HasSubstr("free")));
   unlocked.hold.is_closed = true;
   EXPECT_THAT(ToText(unlocked), HasSubstr("was delayed until"));
 }

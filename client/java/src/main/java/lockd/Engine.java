@@ -65,7 +65,7 @@ final class Engine {
 
   Engine(Settings settings) {
     this.settings = settings;
-    finder = new LeaderFinder(settings.endpoints(), this::connect);
+    finder = new LeaderFinder(settings.endpoints(), this::connect, this::hasHolds);
   }
 
   void submit(Waiter waiter) {
@@ -420,8 +420,12 @@ final class Engine {
     }
   }
 
+  private boolean hasHolds() {
+    return sessions.stream().anyMatch(session -> !session.locks.open.isEmpty());
+  }
+
   private void endSearch(LockdException error) {
-    if (finder.mayFollow(error) && sessions.stream().allMatch(session -> session.locks.open.isEmpty())) {
+    if (finder.mayFollow(error) && !hasHolds()) {
       finder.forgetCluster();
       setLink(null);
       for (Session session : sessions) {

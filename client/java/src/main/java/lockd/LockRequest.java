@@ -140,7 +140,21 @@ public final class LockRequest {
 
   @Override
   public String toString() {
-    return "lock '" + claims.get(0).name() + "'" + (claims.size() > 1 ? " with " + (claims.size() - 1) + " more" : "");
+    return "lock '" + oneLine(claims.get(0).name()) + "'"
+        + (claims.size() > 1 ? " with " + (claims.size() - 1) + " more" : "");
+  }
+
+  /** Escapes control characters, so that a name cannot forge a line of a log. */
+  static String oneLine(String name) {
+    StringBuilder shown = new StringBuilder();
+    for (char each : name.toCharArray()) {
+      if (Character.isISOControl(each) || each == 0x2028 || each == 0x2029) {
+        for (byte part : String.valueOf(each).getBytes(UTF_8)) shown.append(String.format("\\x%02x", part));
+      } else {
+        shown.append(each);
+      }
+    }
+    return shown.toString();
   }
 
   /** Returns whether this request must wait for as long as the others are held. */

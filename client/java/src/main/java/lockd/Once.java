@@ -132,7 +132,7 @@ public final class Once {
       if (!isDue(acquirer, settings, probe, () -> hold.isHeld() && clock.now() - start < waitNanos)) return false;
       if (Thread.interrupted()) throw new InterruptedException();
       if (clock.now() >= deadline) {
-        throw new TooLateException("the job did not run, because the marker '" + marker
+        throw new TooLateException("the job did not run, because the marker '" + LockRequest.oneLine(marker)
             + "' may have expired during the wait; keep it for longer than " + keep);
       }
       if (!hold.isHeld()) {
@@ -211,7 +211,8 @@ public final class Once {
         if (e.reason() != LockdException.Reason.UNAVAILABLE || nanos > 0) break; // A quota would fail for ever.
       }
     }
-    throw new LockLostException("the job ran, but may run again, because '" + marker + "' was not written: " + cause);
+    throw new LockLostException("the job ran, but may run again, because '" + LockRequest.oneLine(marker)
+        + "' was not written: " + cause);
   }
 
   /** The second hold makes the marker leave room in a quota for that of a later success. */

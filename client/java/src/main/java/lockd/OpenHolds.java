@@ -126,7 +126,7 @@ final class OpenHolds {
 
   private static String quote(List<String> names) {
     int more = names.size() - LOGGED_NAMES_MAX;
-    return names.stream().limit(LOGGED_NAMES_MAX).map(name -> name.replaceAll("\\p{Cntrl}", "?"))
+    return names.stream().limit(LOGGED_NAMES_MAX).map(LockRequest::oneLine)
         .collect(Collectors.joining("\", \"", "\"", more > 0 ? "\", and " + more + " more" : "\""));
   }
 }

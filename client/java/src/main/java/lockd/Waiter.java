@@ -43,6 +43,7 @@ final class Waiter {
   void failAsBusy() {
     long millis = (waitUntil - submittedAt) / Clock.MILLISECOND;
     result.completeExceptionally(
-        new TimeoutException(request + " is busy" + (millis > 0 ? " after " + millis + " ms" : "")));
+        new TimeoutException(request + " is busy" + (millis > 0 ? " after " + millis + " ms" : "")
+            + ": it is held or delayed, or an earlier request waits for it; see lockctl explain"));
   }
 }

@@ -68,6 +68,15 @@ public class LockdClientTest {
   }
 
   @Test
+  public void aBusyNameIsShownOnOneLineWithThePossibleCauses() throws Exception {
+    node.start();
+    LockRequest request = exclusive("a\nb");
+    client.acquire(request.withAtLeast(LONG)).close();
+    String message = assertThrows(TimeoutException.class, () -> other.acquire(request, Duration.ZERO)).getMessage();
+    assertTrue(message, message.startsWith("lock 'a\\x0ab' is busy: it is held or delayed"));
+  }
+
+  @Test
   public void aLeaderCampaignsAgainAfterALoss() throws Exception {
     node.start();
     Election election = other.election("primary");
