@@ -5,13 +5,18 @@ import importlib
 import json
 import multiprocessing
 import os
+import re
 import socket
 import subprocess
 import sys
+import textwrap
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
-from nodes import TIMEOUT, shared_cluster
+from nodes import TIMEOUT, ApiCluster, eventually, free_address, shared_cluster
+
+ROOT = Path(__file__).resolve().parents[3]
 
 
 class HostsTest(unittest.TestCase):
@@ -53,6 +58,46 @@ class HostsTest(unittest.TestCase):
                    f"--bind=fd://{listener.fileno()}", "hosted_app:site", pass_fds=[listener.fileno()])
         with ThreadPoolExecutor(4) as threads:
             self.assertEqual(len(set(threads.map(get, range(12)))), 12)
+
+    def test_the_recipe_that_passes_a_lease_from_a_web_request_to_a_task(self):
+        def post():
+            with contextlib.closing(http.client.HTTPConnection(*listener.getsockname(), timeout=TIMEOUT)) as connection:
+                connection.request("POST", "/")
+                return connection.getresponse().status
+
+        def status():
+            return json.loads(cluster.ask("get", "export/7", "--json"))["status"]
+
+        cluster = ApiCluster(self, 1)
+        self.enterContext(contextlib.chdir(cluster.folder))
+        [recipe] = re.findall(r"(?s)```python skip=.tests/client/python/hosts_test.*?\n(.*?)```", (ROOT / "docs/recipes.md").read_text())
+        os.mkdir("queue")
+        Path("exports.py").write_text(recipe + textwrap.dedent(f"""
+            import os, pathlib, time
+            NODES = ["http://{free_address(self)}", "http://{cluster.apis[0]}"]
+            app.conf.update(broker_url="filesystem://", broker_transport_options={self.app.app.conf.broker_transport_options})
+            def write_export(customer, token):
+                pathlib.Path("started").write_text(token)
+                while not os.path.exists("may_end"):
+                    time.sleep(0.02)
+                os.remove("may_end")
+            def site(environment, start_response):
+                start_response("202 Accepted" if start_export(7) else "409 Conflict", [])
+                return []
+            """))
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        self.start("gunicorn", "--workers=2", "--log-level=warning", f"--bind=fd://{listener.fileno()}", "exports:site",
+                   pass_fds=[listener.fileno()])
+        self.assertEqual([post(), post()], [202, 409])
+        cluster.ask("unlock", "export/7", "--now")  # The first task must not run.
+        self.assertEqual(post(), 202)
+        token = json.loads(cluster.ask("get", "export/7", "--json"))["token"]
+        self.start("celery", "--quiet", "--app=exports", "worker", "--pool=prefork", "--concurrency=1", "--loglevel=critical",
+                   "--without-mingle", "--without-gossip", "--without-heartbeat")
+        self.assertTrue(eventually(lambda: os.path.exists("started") and Path("started").read_text()))
+        self.assertEqual((Path("started").read_text(), post()), (token, 409))
+        Path("may_end").touch()
+        self.assertTrue(eventually(lambda: status() == "free"))
 
     def test_multiprocessing_leaves_no_sessions(self):
         def sessions():
