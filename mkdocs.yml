@@ -35,6 +35,7 @@ nav:
       - Scheduled jobs: scheduled-jobs.md
       - recipes.md
       - fencing.md
+      - known-limits.md
       - Comparison: comparison.md
       - Migrating: migrating.md
       - glossary.md
@@ -58,6 +59,7 @@ nav:
       - operations/members.md
       - operations/upgrades.md
       - operations/sizing.md
+      - operations/load-test.md
       - operations/quotas.md
       - operations/several-clusters.md
       - operations/troubleshooting.md

@@ -45,7 +45,7 @@ def write_program(path: Path, text: str) -> None:
 def copy_tools_run(owner: unittest.TestCase, folder: Path) -> list[str]:
     """Installs a tools/run that builds nothing and uses free ports. Returns the endpoints of its nodes."""
     script = (ROOT / "tools/run").read_text()
-    addresses = {kind: [free_address(owner) for _ in range(3)] for kind in ("client", "peer")}
+    addresses = {kind: [free_address(owner) for _ in range(3)] for kind in ("client", "peer", "http")}
     for kind, three in addresses.items():
         ports = " ".join(address.split(":")[1] for address in three)
         script, count = re.subn(rf"(?m)^{kind}_port\(\) .*}}$",

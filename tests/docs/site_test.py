@@ -106,6 +106,10 @@ class Site(unittest.TestCase):
                               ("lockd_8h", "Returns the version of the library")):
             self.assertIn(comment, self.pages[SITE / f"cpp-reference/{name}.html"].text)
 
+    def test_functions_that_share_a_comment_all_have_it(self):
+        text = self.pages[SITE / "cpp-reference/classlockd_1_1BlockingSession.html"].text
+        self.assertGreaterEqual(text.count("These block for at most the operation timeout"), 3)
+
 
 if __name__ == "__main__":
     unittest.main()

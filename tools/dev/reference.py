@@ -247,7 +247,8 @@ def exit_statuses_page() -> str:
                 "`lockctl lock`, `once` and `elect` exit with their command's status, unless a case under "
                 "[lockctl lock](#lockctl-lock) applies. `lockctl acquire`, `renew` and `release` use those cases "
                 "[too](../lockctl.md#leases). All six also exit with 2 for an invalid flag, and with 4 if the policy "
-                "denies the request. `lockbench` exits with 1 if a lock had two owners at once. If "
+                "denies the request. `lockbench` exits with 1 if `--check` has failed or a lock had two owners at once, "
+                "and with 3 if the cluster is unavailable. If "
                 "a node exits, see [Troubleshooting](../operations/troubleshooting.md).", *blocks)
 
 

@@ -411,10 +411,10 @@ def todo(tree: Tree) -> Findings:
 
 @rule
 def no_sleep(tree: Tree) -> Findings:
-    """Nothing waits by sleeping, but end-to-end tests, whose subject is real time."""
+    """Nothing waits by sleeping, but end-to-end tests and the failover benchmarks, whose subject is real time."""
     pattern = re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep|clock_nanosleep|SleepFor|sleep)\s*\(")
     for file in tree.cpp():
-        if file.path.startswith(("tests/e2e/", "tests/support/cluster.")):
+        if file.path.startswith(("tests/e2e/", "tests/support/cluster.", "tests/bench/failover/")):
             continue
         for number, line in enumerate(file.code(), 1):
             if pattern.search(line):

@@ -2,7 +2,7 @@
 
 Prints the header with its plain // comments marked up for Doxygen. The first comment describes the file, a comment after
 code describes that code, and any other describes what follows it. The text stays text, except for lists and `code`.
-Indented lines keep their layout.
+Indented lines keep their layout. A function's comment is repeated for the functions directly below that share it.
 """
 import itertools
 import re
@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 COMMENT = re.compile(r'(?P<code>(?:[^"/]|"(?:\\.|[^"\\])*"|/(?!/))*)// ?(?P<text>.*)')
+FUNCTION = re.compile(r"(operator\W+|~?\w+)\(")
+PLURAL = re.compile(r"\b[Tt]hese\b|^The same")
 NOT_DOCUMENTATION = re.compile(r"NOLINT|--|namespace\b|clang-format|[A-Z_]+_H_$")
 
 
@@ -30,10 +32,31 @@ def marked_up(comment: list[str]) -> Iterator[str]:
             yield from map(escaped, paragraph)
 
 
+def sharers(lines: list[str], position: int, indent: str, comment: str) -> Iterator[int]:
+    """Yields the first line of each function that shares the comment above `position`: an overload, or one of "these"."""
+    first, start = "", position
+    for end in range(position, len(lines)):
+        if not lines[end].startswith(indent) or not lines[end].strip() or lines[end].startswith(indent + "//"):
+            return
+        code = " ".join(line.partition("//")[0].rstrip() for line in lines[start:end + 1])
+        if not code.endswith((";", "}")) or code.count("{") != code.count("}"):
+            continue
+        found = FUNCTION.search(code)
+        if not found or re.search(r"= (delete|default);$", code) or (first and found[1].startswith(("~", "operator"))):
+            return
+        if first and found[1].removesuffix("OrStop") != first and not PLURAL.search(comment):
+            return
+        if first:
+            yield start
+        first, start = first or found[1], end + 1
+
+
 def filtered(header: Path) -> Iterator[str]:
     lines = header.read_text("utf-8").splitlines()
     position = 0
+    shared: dict[int, list[str]] = {}
     while position < len(lines):
+        yield from shared.get(position, [])
         start, match = position, COMMENT.fullmatch(lines[position])
         position += 1
         if match is None or NOT_DOCUMENTATION.match(match["text"]):
@@ -49,7 +72,9 @@ def filtered(header: Path) -> Iterator[str]:
             continue
         if start == 0:
             yield "/// @file"
-        yield from (f"/// {line}" for line in marked_up([line for line in comment if not line.startswith("NOLINT")]))
+        text = [f"/// {line}" for line in marked_up([line for line in comment if not line.startswith("NOLINT")])]
+        shared |= dict.fromkeys(sharers(lines, position, code, " ".join(comment)), text)
+        yield from text
 
 
 if __name__ == "__main__":

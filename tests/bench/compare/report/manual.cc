@@ -7,6 +7,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "tests/bench/compare/report/charts.h"
 #include "tests/bench/compare/report/plots.h"
@@ -104,16 +105,16 @@ Table ApiTable(const Results& results) {
 }
 
 std::string Headline(const Results& results) {
-  const auto median = [&](const Point& point, const char* figure) {
-    const std::optional<Spread> spread = SpreadOf(results, point, figure);
-    return spread.has_value() ? FormatNumber(spread->median) : "?";
+  const auto ratio = [&](uint64_t threads) {
+    const std::optional<Spread> spread =
+        RatioOf(results, {"threads", threads, "lockd"}, kCycles, {"threads", threads, "etcd"});
+    return spread.has_value() ? absl::StrFormat("%.1f", spread->median) : "?";
   };
   return absl::StrCat(
-      "With every write synced, three nodes complete ", median({"threads", 1, "lockd"}, kCycles),
-      " lock-and-release cycles per second for one thread,\n",
-      median({"threads", 256, "lockd"}, kCycles), " for 256 threads with a connection each, and ",
-      median({"uncontended", 1'024, "lockd"}, kCycles),
-      " for 1,024 asynchronous requests in flight.\n"
+      "The chart shows lock-and-release cycles per second, with every write synced. On three "
+      "nodes, lockd completes\n",
+      ratio(1), " times as many as etcd with one thread, ", ratio(16),
+      " times with 16 threads, and ", ratio(256), " times with 256.\n",
       "PostgreSQL's advisory locks are not durable: they write nothing, and a restart or failover "
       "loses them.\n");
 }
