@@ -24,6 +24,7 @@
 #include <cstdio>
 #include <ctime>
 #include <fstream>
+#include <set>
 #include <utility>
 
 #include "absl/strings/numbers.h"
@@ -319,33 +320,62 @@ Activity ActivityOfThread(const std::string& folder) {
   return state == 'R' ? Activity::kRunnable : Activity::kSleeping;
 }
 
+// Returns the names in a folder that are numbers.
+std::vector<pid_t> IdsIn(const std::string& path) {
+  std::vector<pid_t> ids;
+  DIR* const folder = opendir(path.c_str());
+  if (folder == nullptr) return ids;
+  while (const dirent* const entry = readdir(folder)) {
+    if (pid_t id = 0; absl::SimpleAtoi(entry->d_name, &id)) ids.push_back(id);
+  }
+  closedir(folder);
+  return ids;
+}
+
+// Follows the kernel's lists of children. The result starts with `root`, and has parents first.
+std::vector<pid_t> ListedTree(pid_t root) {
+  std::vector<pid_t> tree = {root};
+  std::set<pid_t> seen = {root};
+  for (size_t next = 0; next < tree.size(); ++next) {
+    const std::string threads = absl::StrCat("/proc/", tree[next], "/task/");
+    for (const pid_t thread : IdsIn(threads)) {
+      std::FILE* const list = std::fopen(absl::StrCat(threads, thread, "/children").c_str(), "re");
+      if (list == nullptr) continue;
+      for (pid_t child = 0; std::fscanf(list, "%d", &child) == 1;) {
+        if (seen.insert(child).second) tree.push_back(child);
+      }
+      std::fclose(list);
+    }
+  }
+  return tree;
+}
+
 }  // namespace
 
-std::vector<ProcessEntry> VisibleProcesses() {
+std::vector<ProcessEntry> VisibleProcesses(pid_t root) {
   std::vector<ProcessEntry> processes;
   // In the /proc of another pid namespace, the same numbers mean other processes.
   const std::optional<ProcessEntry> self = ReadProcessEntry("self");
   if (!self.has_value() || self->pid != getpid()) return processes;
-  DIR* const folder = opendir("/proc");
-  if (folder == nullptr) return processes;
-  while (const dirent* const entry = readdir(folder)) {
-    pid_t pid = 0;
-    if (!absl::SimpleAtoi(entry->d_name, &pid)) continue;
-    if (auto process = ReadProcessEntry(entry->d_name)) processes.push_back(*std::move(process));
+  // Reading all processes is slow on a busy host. However, not every kernel lists children, and an
+  // exit can hide other processes from those lists. A second walk then has a different result.
+  std::vector<pid_t> ids = ListedTree(root);
+  if (access("/proc/thread-self/children", R_OK) != 0 || ids != ListedTree(root)) {
+    ids = IdsIn("/proc");
   }
-  closedir(folder);
+  for (const pid_t pid : ids) {
+    if (auto process = ReadProcessEntry(absl::StrCat(pid).c_str())) {
+      processes.push_back(*std::move(process));
+    }
+  }
   return processes;
 }
 
 Activity ActivityOf(pid_t pid) {
   Activity activity = Activity::kGone;
-  DIR* const folder = opendir(absl::StrCat("/proc/", pid, "/task").c_str());
-  if (folder == nullptr) return activity;
-  while (const dirent* const entry = readdir(folder)) {
-    if (entry->d_name[0] == '.') continue;
-    activity = std::max(activity, ActivityOfThread(absl::StrCat(pid, "/task/", entry->d_name)));
+  for (const pid_t thread : IdsIn(absl::StrCat("/proc/", pid, "/task"))) {
+    activity = std::max(activity, ActivityOfThread(absl::StrCat(pid, "/task/", thread)));
   }
-  closedir(folder);
   return activity;
 }
 

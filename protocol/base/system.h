@@ -151,8 +151,8 @@ struct ProcessEntry {
   bool is_zombie = false;        // All its threads have exited, and its parent has not reaped it.
   uint64_t ignored_signals = 0;  // Signal N is bit N-1.
 };
-// Lists the processes. The system may hide some or all of them.
-[[nodiscard]] std::vector<ProcessEntry> VisibleProcesses();
+// Lists `root` and its descendants, and maybe other processes. The system may hide some or all.
+[[nodiscard]] std::vector<ProcessEntry> VisibleProcesses(pid_t root);
 
 // In ascending order. A kHeld thread waits for its tracer, or for its child after vfork. A kBlocked
 // one is in another uninterruptible system call, which may still be doing its work.

@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <set>
+#include <thread>
 
 namespace lockd::sys {
 namespace {
@@ -72,10 +74,80 @@ TEST(System, FindsAZombieInItsGroup) {
   using ::testing::_;
   using ::testing::Contains;
   using ::testing::FieldsAre;
-  const std::vector<ProcessEntry> processes = VisibleProcesses();
+  const std::vector<ProcessEntry> processes = VisibleProcesses(getpid());
   EXPECT_THAT(processes, Contains(FieldsAre(child, getpid(), child, "a) R 1 (b", true, _)));
   EXPECT_THAT(processes, Contains(FieldsAre(getpid(), getppid(), getpgrp(), _, false, _)));
   waitpid(child, nullptr, 0);
+}
+
+// A process that runs `work` in a group of its own, until one of its descendants reports.
+class Family {
+ public:
+  template <typename Work>
+  explicit Family(Work work) {
+    int ends[2];
+    EXPECT_TRUE(OpenPipe(ends));
+    root_ = fork();
+    if (root_ == 0) {
+      setpgid(0, 0);
+      AdoptOrphans();
+      work([&] {
+        const pid_t self = getpid();
+        if (write(ends[1], &self, sizeof(self)) < 0) _exit(1);
+        for (;;) pause();
+      });
+      for (;;) pause();
+    }
+    close(ends[1]);
+    EXPECT_EQ(read(ends[0], &reporter_, sizeof(reporter_)), sizeof(reporter_));
+    close(ends[0]);
+  }
+  ~Family() {
+    kill(-root_, SIGKILL);
+    waitpid(root_, nullptr, 0);
+  }
+
+  pid_t root() const { return root_; }
+  pid_t reporter() const { return reporter_; }
+  std::set<pid_t> Visible() const {
+    std::set<pid_t> ids;
+    for (const ProcessEntry& process : VisibleProcesses(root_)) ids.insert(process.pid);
+    return ids;
+  }
+
+ private:
+  pid_t root_ = 0;
+  pid_t reporter_ = 0;
+};
+
+TEST(System, ReadsOnlyTheDescendantsOfAQuietProcess) {
+  const Family family([](auto report) {
+    std::thread([&] {
+      if (fork() == 0) report();
+      for (;;) pause();
+    }).join();
+  });
+  const bool lists_children = access("/proc/thread-self/children", R_OK) == 0;
+  const std::set<pid_t> visible = family.Visible();
+  EXPECT_THAT(visible, ::testing::IsSupersetOf({family.root(), family.reporter()}));
+  EXPECT_EQ(visible.contains(getpid()), !lists_children);
+}
+
+TEST(System, FindsADescendantWhileItsSiblingsComeAndGo) {
+  const Family family([](auto report) {
+    std::signal(SIGCHLD, SIG_IGN);
+    for (int number = 0; number < 400; ++number) {
+      if (fork() != 0) continue;
+      usleep(static_cast<useconds_t>(200'000 + 500 * number));
+      _exit(0);
+    }
+    if (fork() == 0) report();
+  });
+  std::set<pid_t> visible;
+  for (int round = 0; round < 300 && visible.size() != 2; ++round) {
+    visible = family.Visible();
+    ASSERT_TRUE(visible.contains(family.reporter())) << round;
+  }
 }
 
 TEST(System, EverySignalHasAName) {

@@ -13,7 +13,7 @@ namespace {
 // Visits parents before their children. If `visit` returns false, the children are skipped.
 void VisitDescendants(pid_t root, absl::FunctionRef<bool(const sys::ProcessEntry&)> visit) {
   std::multimap<pid_t, sys::ProcessEntry> by_parent;
-  for (const sys::ProcessEntry& process : sys::VisibleProcesses()) {
+  for (const sys::ProcessEntry& process : sys::VisibleProcesses(root)) {
     by_parent.emplace(process.parent, process);
   }
   std::vector<pid_t> parents = {root};
