@@ -34,6 +34,7 @@
 #include "tools/lockbench/load/cycle_load.h"
 #include "tools/lockbench/load/held_locks.h"
 #include "tools/lockbench/load/idle_load.h"
+#include "tools/lockbench/load/programs.h"
 #include "tools/lockbench/load/thread_load.h"
 #include "tools/lockbench/measure/meter.h"
 #include "tools/lockbench/measure/node_poll.h"
@@ -63,7 +64,7 @@ class LoopLag {
       : timer_(context), on_timer_(std::move(on_timer)) {}
 
   void Start() {
-    timer_.expires_after(milliseconds(20));
+    timer_.expires_after(kPeriod);
     timer_.async_wait([this](const boost::system::error_code& error) {
       if (error) return;
       Look();
@@ -72,19 +73,27 @@ class LoopLag {
     });
   }
 
-  // Returns the longest lag since Start.
-  [[nodiscard]] std::chrono::nanoseconds Stop() {
+  // Reports the lags since Start.
+  void Stop(Measurement* measurement) {
     Look();
     timer_.cancel();
-    return longest_;
+    measurement->client_lag = longest_;
+    measurement->client_stalled = stalled_;
   }
 
  private:
-  void Look() { longest_ = std::max(longest_, Clock::now() - timer_.expiry()); }
+  static constexpr milliseconds kPeriod{20};
+
+  void Look() {
+    const Clock::duration lag = Clock::now() - timer_.expiry();
+    longest_ = std::max(longest_, lag);
+    if (lag > kPeriod) stalled_ += lag;
+  }
 
   asio::steady_timer timer_;
   const std::function<void()> on_timer_;
   std::chrono::nanoseconds longest_{0};
+  std::chrono::nanoseconds stalled_{0};
 };
 
 // Prints status lines to stderr during a run. On a terminal, each line overwrites the previous one.
@@ -200,8 +209,8 @@ class Bench {
   void TakeSnapshots();
   void OnSnapshot(const absl::StatusOr<SnapshotRecord>& snapshot);
   void EndMeasurement();
-  void Close();
-  void ReportIfClosed();
+  void ReadAtEnd();
+  void CloseIfEnded();
   void Abort();
   void Exit() { context_.stop(); }
   void Report();
@@ -230,7 +239,7 @@ class Bench {
   Measurement measurement_;
   Clock::time_point snapshots_from_;
   size_t snapshots_due_ = 0;
-  int closing_steps_ = 2;  // the final read, and closing the sessions
+  int ending_steps_ = 2;  // the look at the nodes, and the final read
   bool has_taken_snapshots_ = false;
   int exit_status_ = kExitUnavailable;
 };
@@ -379,7 +388,8 @@ void Bench::Tick() {
       now - measured_from_ >= seconds(arguments_.seconds) / 2) {
     TakeSnapshots();
   }
-  if (now >= end && snapshots_due_ == 0) {
+  const bool is_futile = !meter_.denial().ok() && meter_.grants() == 0;
+  if (is_futile || (now >= end && snapshots_due_ == 0)) {
     EndMeasurement();
     return;
   }
@@ -435,7 +445,7 @@ void Bench::EndMeasurement() {
   held_.CountLosses(now, meter_);
   meter_.End(now);
   node_poll_.reset();
-  measurement_.client_lag = loop_lag_.Stop();
+  loop_lag_.Stop(&measurement_);
   measurement_.elapsed_s = std::chrono::duration<double>(now - measured_from_).count();
   measurement_.client_cpu_s = static_cast<double>(ProcessCpuNs() - cpu_ns_from_) / 1e9;
   progress_.End(now);
@@ -448,25 +458,37 @@ void Bench::EndMeasurement() {
                      [this](std::vector<cli::NodeReport> nodes) {
                        measurement_.server = ComputeServerCost(
                            before_, {std::move(nodes), meter_.cycles(), Clock::now()});
-                       Close();
+                       CloseIfEnded();
                      });
+  ReadAtEnd();
 }
 
-void Bench::Close() {
+void Bench::ReadAtEnd() {
+  const auto done = [this](const absl::Status& status) {
+    // A policy may deny the read, which is a reply too.
+    if (!absl::IsPermissionDenied(status)) measurement_.final_read = status;
+    CloseIfEnded();
+  };
+  if (arguments_.api.empty()) {
+    client_.GetLock(held_prefix_, {.timeout = kLookTimeout},
+                    [done](const absl::StatusOr<LockRecord>& lock) { done(lock.status()); });
+    return;
+  }
+  absl::Status status;
+  for (const HostPort& address : arguments_.api) {
+    status = NewHttpProgram(address, arguments_.client.session.ttl)->Read(held_prefix_);
+    if (!absl::IsUnavailable(status)) break;
+  }
+  done(status);
+}
+
+void Bench::CloseIfEnded() {
+  if (--ending_steps_ > 0) return;
   phase_ = Phase::kClosing;
-  client_.GetLock(
-      held_prefix_, {.timeout = kLookTimeout}, [this](const absl::StatusOr<LockRecord>& lock) {
-        // A policy may deny the read, which is a reply too.
-        if (!absl::IsPermissionDenied(lock.status())) measurement_.final_read = lock.status();
-        At(Clock::now() + (measurement_.final_read.ok() ? kCloseTimeout : milliseconds(0)),
-           &Bench::Report);
-        ReportIfClosed();
-      });
-  load_->Stop([this] { held_.Close([this] { ReportIfClosed(); }); });
-}
-
-void Bench::ReportIfClosed() {
-  if (--closing_steps_ == 0) Report();
+  measurement_.lost_sessions = load_->CountLostSessions();
+  At(Clock::now() + (measurement_.final_read.ok() ? kCloseTimeout : milliseconds(0)),
+     &Bench::Report);
+  load_->Stop([this] { held_.Close([this] { Report(); }); });
 }
 
 void Bench::Report() {

@@ -175,6 +175,7 @@ Json ToJson(const Arguments& arguments, const Measurement& measurement) {
                {"hold_max_ms", arguments.hold_max.count()},
                {"ttl_ms", arguments.client.session.ttl.count()},
                {"lost_locks", measurement.lost_locks},
+               {"lost_sessions", measurement.lost_sessions},
                {"open_requests", measurement.open.count},
                {"available_at_end", measurement.final_read.ok()},
                {"client_longest_lag_us", measurement.client_lag / std::chrono::microseconds(1)}};

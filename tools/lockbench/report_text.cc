@@ -194,6 +194,12 @@ std::string Explain(Limit limit, const Arguments& arguments, const Measurement& 
     case Limit::kLockbench:
       return "lockbench was the limit: it lacked CPU time; give it a core of its own, or run "
              "several";
+    case Limit::kTtl:
+      return absl::StrCat("the TTL was the limit: a pause of the cluster outlasted ",
+                          FormatDurationMs(arguments.client.session.ttl.count()),
+                          "; raise --ttl, or shorten the pause");
+    case Limit::kPolicy:
+      return "the policy denied requests; pass a --prefix that this principal may lock";
     default:
       return absl::StrCat("the cluster was the limit: it stalled or granted too slowly",
                           measurement.errors > 0 ? ", or requests failed" : "");

@@ -23,8 +23,13 @@ double MissingGrants(const Arguments& arguments, const Measurement& measurement)
   const auto due = static_cast<double>(measurement.schedule.due);
   // The newest requests are still in flight at the end.
   const double in_flight = std::max(due / 100, static_cast<double>(arguments.rate) * 0.05) + 1;
-  // Unless a name is saturated, its queue varies by chance, by less than the count of arrivals does.
-  const double queued = std::min(static_cast<double>(measurement.open.queued), 3 * std::sqrt(due));
+  // Unless a name is saturated, the queues fill up to a steady length, which is at most that of M/M/1
+  // queues. They vary by chance, by less than the count of arrivals does.
+  const double load = BusiestNameLoad(arguments, measurement);
+  const double holders = static_cast<double>(arguments.rate) * arguments.MeanHoldSeconds();
+  const double steady = load < 1 ? holders * load / (1 - load) : 0;
+  const double queued =
+      std::min(static_cast<double>(measurement.open.queued), steady + 3 * std::sqrt(due));
   // A pause at the very end is no worse than an earlier one, if the cluster has recovered.
   const uint64_t least = measurement.final_read.ok() ? measurement.least_shortfall : UINT64_MAX;
   const double shortfall = due - static_cast<double>(measurement.grants);
@@ -45,8 +50,8 @@ bool LacksClients(const Arguments& arguments, const Measurement& measurement) {
 }  // namespace
 
 const char* NameOf(Limit limit) {
-  constexpr std::array<const char*, 6> kNames = {"none",   "cluster", "name",
-                                                 "queues", "clients", "lockbench"};
+  constexpr std::array<const char*, 8> kNames = {"none",    "cluster",   "name", "queues",
+                                                 "clients", "lockbench", "ttl",  "policy"};
   return kNames[static_cast<size_t>(limit)];
 }
 
@@ -64,6 +69,7 @@ double BusiestNameLoad(const Arguments& arguments, const Measurement& measuremen
 }
 
 Limit LimitOfRate(const Arguments& arguments, const Measurement& measurement) {
+  if (measurement.was_denied) return Limit::kPolicy;
   if (BusiestNameLoad(arguments, {}) >= 1) return Limit::kName;
   const OpenRequests& open = measurement.open;
   const bool is_saturated = BusiestNameLoad(arguments, measurement) >= 1;
@@ -72,12 +78,14 @@ Limit LimitOfRate(const Arguments& arguments, const Measurement& measurement) {
     return is_saturated && open.queued > 0 ? Limit::kName : Limit::kNone;
   }
   if (!measurement.final_read.ok()) return Limit::kCluster;
-  const double lag_s = std::chrono::duration<double>(measurement.client_lag).count();
+  // A stall also costs the time to recover from it.
+  const double stalled_s = std::chrono::duration<double>(measurement.client_stalled).count();
+  const double lost = std::max({missing, static_cast<double>(measurement.schedule.dropped), 1.0});
   if (measurement.client_cpu_s > 0.9 * measurement.elapsed_s ||
-      (measurement.errors == 0 && measurement.schedule.dropped == 0 &&
-       missing <= lag_s * static_cast<double>(arguments.rate))) {
+      lost <= 2 * stalled_s * static_cast<double>(arguments.rate)) {
     return Limit::kLockbench;
   }
+  if (measurement.lost_sessions > 0) return Limit::kTtl;
   // Queues are the cause if they have most of the missing requests, or else most of the clients.
   const double most = std::min(missing, static_cast<double>(arguments.in_flight)) / 2;
   if (static_cast<double>(open.queued) > std::max(most, 0.0) &&
@@ -99,6 +107,9 @@ std::vector<std::string> FailedChecks(const Arguments& arguments, const Measurem
   fail_if(arguments.rate > 0 && LimitOfRate(arguments, measurement) != Limit::kNone,
           "the rate was not kept");
   fail_if(measurement.lost_locks > 0, measurement.lost_locks, " locks were lost");
+  fail_if(measurement.lost_sessions > 0, measurement.lost_sessions,
+          " sessions were lost with a TTL of ",
+          FormatDurationMs(arguments.client.session.ttl.count()));
   fail_if(other_errors > 0, other_errors, " cycles failed");
   fail_if(!is_idle && measurement.Cycles() == 0, "no cycle completed");
   fail_if(arguments.max_p99.count() > 0 && std::chrono::microseconds(p99_us) > arguments.max_p99,

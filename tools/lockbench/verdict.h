@@ -21,6 +21,8 @@ enum class Limit : uint8_t {
   kQueues,     // Requests waited for each other, although no single name is saturated.
   kClients,    // lockbench had too few logical clients.
   kLockbench,  // lockbench had too little CPU time.
+  kTtl,        // A pause outlasted the TTL of the sessions.
+  kPolicy,     // It denied requests.
 };
 [[nodiscard]] const char* NameOf(Limit limit);
 [[nodiscard]] Limit LimitOfRate(const Arguments& arguments, const Measurement& measurement);

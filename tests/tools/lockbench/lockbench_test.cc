@@ -480,6 +480,7 @@ TEST(LockbenchVerdict, NamesWhatLimitedTheRate) {
       // A queue can be long by chance, but only while its name passes on.
       {"--rate 7 --hold 100ms --workload contended", 10, 10, Limit::kNone},
       {"--rate 7 --hold 100ms --workload contended", 10, 0, Limit::kCluster},
+      {"--rate 150 --hold 5s --workload contended --keys 1000", 775, 775, Limit::kNone},
       {"--rate 500 --hold 50ms --zipf 0.99", 1'500, 1'000, Limit::kName},
       {"--rate 100 --hold 5s --zipf 0.99 --keys 100000", 250, 250, Limit::kName},
       {"--rate 1000 --hold 1s --zipf 0.5 --keys 100000", 6, 6, Limit::kName},  // under 1% of all
@@ -501,11 +502,19 @@ TEST(LockbenchVerdict, NamesWhatLimitedTheRate) {
 TEST(LockbenchVerdict, DoesNotBlameTheClusterForItsOwnLackOfCpu) {
   const Arguments arguments = Parsed({"--rate", "1000"});
   Measurement late = RunOf(arguments, 900);
-  late.client_lag = std::chrono::seconds(1);
+  late.client_stalled = std::chrono::seconds(1);
+  late.schedule.dropped = late.errors = late.lost_sessions = 5;
   EXPECT_EQ(LimitOfRate(arguments, late), Limit::kLockbench);
   Measurement busy = RunOf(arguments, 900);
   busy.client_cpu_s = 9.5;
   EXPECT_EQ(LimitOfRate(arguments, busy), Limit::kLockbench);
+}
+
+TEST(LockbenchVerdict, DoesNotBlameTheClusterForAPolicy) {
+  const Arguments arguments = Parsed({"--rate", "1000"});
+  Measurement denied = RunOf(arguments, 10'000);
+  denied.was_denied = true;
+  EXPECT_THAT(RateVerdict(arguments, denied), HasSubstr("pass a --prefix"));
 }
 
 TEST(LockbenchVerdict, AShortPauseAtTheEndCountsOnlyIfTheClusterStaysDown) {
@@ -542,6 +551,7 @@ TEST(LockbenchVerdict, EachFailureFailsTheCheck) {
       {[](Measurement& run) { run.grants = 900; }, "the rate was not kept"},
       {[](Measurement& run) { run.errors = 2; }, "2 cycles failed"},
       {[](Measurement& run) { run.errors = run.lost_locks = 3; }, "3 locks were lost"},
+      {[](Measurement& run) { run.lost_sessions = 4; }, "4 sessions were lost with a TTL of 10s"},
       {[](Measurement& run) { run.release.count = 0; }, "no cycle completed"},
       {[](Measurement& run) { ++run.acquire.p99_us; }, "the p99 of acquires is above 50ms"},
       {[](Measurement& run) { run.snapshot.emplace().acquire.p99_us = 60'000; },

@@ -56,6 +56,35 @@ class Verdicts(unittest.TestCase):
             self.assertGreaterEqual(report["errors"], max(report["lost_locks"], 1), report)
             self.assertIn(f"{report['lost_locks']} locks were lost", report["check"]["failures"], report)
 
+    def test_a_short_ttl_is_named_although_all_holds_end_before_it(self):
+        bench = self.start("--rate=100 --hold=10ms --ttl=2s --seconds=8 --backlog=500ms --check")
+        self.node.send_signal(signal.SIGSTOP)
+        time.sleep(5)
+        self.node.send_signal(signal.SIGCONT)
+        report = self.finish(bench, 1)
+        self.assertEqual(report["open_loop"]["limit"], "ttl")
+        self.assertIn(f"{report['lost_sessions']} sessions were lost with a TTL of 2s", report["check"]["failures"])
+
+    def test_a_freeze_that_begins_at_the_end_fails_the_check(self):
+        bench = self.start("--rate=100 --ttl=1m --seconds=4 --check")
+        self.await_second(bench, 2)
+        self.node.send_signal(signal.SIGSTOP)
+        time.sleep(8)
+        self.node.send_signal(signal.SIGCONT)
+        self.assertFalse(self.finish(bench, 1)["available_at_end"])
+
+    def test_a_stall_of_lockbench_is_not_blamed_on_the_cluster(self):
+        bench = self.start("--rate=200 --seconds=5 --backlog=100ms --check")
+        bench.send_signal(signal.SIGSTOP)
+        time.sleep(2)
+        bench.send_signal(signal.SIGCONT)
+        self.assertEqual(self.finish(bench, 1)["open_loop"]["limit"], "lockbench")
+
+    def test_a_load_on_the_api_needs_no_endpoint(self):
+        done = subprocess.run([BIN / "lockbench", "--endpoints", free_address(self), "--workload=http", "--api", self.cluster.apis[0],
+                               "--seconds=1"], capture_output=True, text=True, timeout=TIMEOUT, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
     def test_a_dead_cluster_fails_the_run(self):
         plain, checked = self.start("--in-flight=2 --seconds=600"), self.start("--threads=2 --seconds=600 --check")
         self.cluster.kill(0)

@@ -41,6 +41,7 @@ class CycleLoad final : public Load {
   void RestartSchedule(Clock::time_point now) override;
   [[nodiscard]] uint64_t CyclesDueBy(Clock::time_point now) const override;
   void CountOpenWork(Clock::time_point now, Measurement* measurement) override;
+  [[nodiscard]] uint64_t CountLostSessions() const override { return sessions_.CountLost(); }
 
  private:
   class OpenLoop;

@@ -34,6 +34,8 @@ class Load {
   [[nodiscard]] virtual uint64_t CyclesDueBy(Clock::time_point /*now*/) const { return 0; }
   // Reports the unfinished work at the end of the measurement, to the meter and in `measurement`.
   virtual void CountOpenWork(Clock::time_point /*now*/, Measurement* /*measurement*/) {}
+  // Returns how many sessions have been lost since Start. Not every load counts them.
+  [[nodiscard]] virtual uint64_t CountLostSessions() const { return 0; }
 };
 
 }  // namespace lockd::lockbench

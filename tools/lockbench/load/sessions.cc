@@ -12,6 +12,11 @@ namespace {
 // The most sessions that are opened concurrently. More would only queue in the server.
 constexpr size_t kOpeningMax = 64;
 
+bool IsAlive(const Session& session) {
+  const SessionState state = session.state();
+  return state == SessionState::kHealthy || state == SessionState::kJeopardy;
+}
+
 }  // namespace
 
 void Opener::Open(absl::AnyInvocable<void(absl::StatusOr<Session>)> done) {
@@ -84,6 +89,11 @@ void Sessions::Close(absl::AnyInvocable<void()> done) {
   CloseAll(sessions, std::move(done));
 }
 
+uint64_t Sessions::CountLost() const {
+  const auto has_ended = [](const Connection& connection) { return !IsAlive(connection.session); };
+  return replaced_ + static_cast<uint64_t>(std::ranges::count_if(connections_, has_ended));
+}
+
 void Sessions::Rest(uint32_t client) {
   connections_[IndexOf(client)].resting.push_back(client);
   WakeUpLater();
@@ -104,8 +114,7 @@ void Sessions::WakeUpLater() {
 
 void Sessions::WakeUp(Connection& connection) {
   if (connection.is_opening) return;
-  const SessionState state = connection.session.state();
-  if (state == SessionState::kHealthy || state == SessionState::kJeopardy) {
+  if (IsAlive(connection.session)) {
     for (const uint32_t client : std::exchange(connection.resting, {})) rested_(client);
     return;
   }
@@ -113,7 +122,10 @@ void Sessions::WakeUp(Connection& connection) {
   opener_.Open([this, &connection](absl::StatusOr<Session> session) {
     connection.is_opening = false;
     if (is_closed_) return;
-    if (session.ok()) connection.session = *std::move(session);
+    if (session.ok()) {
+      connection.session = *std::move(session);
+      ++replaced_;
+    }
     WakeUpLater();
   });
 }

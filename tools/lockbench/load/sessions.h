@@ -56,6 +56,8 @@ class Sessions {
   // Closes all sessions, which ends the calls in flight.
   void Close(absl::AnyInvocable<void()> done);
 
+  // Returns how many sessions have ended before Close.
+  [[nodiscard]] uint64_t CountLost() const;
   [[nodiscard]] const Session& of(uint32_t client) const {
     return connections_[IndexOf(client)].session;
   }
@@ -83,6 +85,7 @@ class Sessions {
   absl::AnyInvocable<void(absl::Status)> opened_;
   size_t next_to_open_ = 0;
   size_t open_ = 0;
+  uint64_t replaced_ = 0;
   bool is_closed_ = false;
 };
 

@@ -37,8 +37,10 @@ struct Measurement {
   double elapsed_s = 0;
   uint64_t errors = 0;
   std::string first_error;
-  uint64_t two_owners = 0;  // included in `errors`
-  uint64_t lost_locks = 0;  // likewise
+  uint64_t two_owners = 0;     // included in `errors`
+  uint64_t lost_locks = 0;     // likewise
+  uint64_t lost_sessions = 0;  // from the warm-up until the final read
+  bool was_denied = false;     // by the policy
   uint64_t grants = 0;
   OpenRequests open;
   bool was_interrupted = false;
@@ -52,7 +54,8 @@ struct Measurement {
   // operations that completed during the attempt are not reported.
   std::optional<SnapshotMeasurement> snapshot;
   double client_cpu_s = 0;
-  std::chrono::nanoseconds client_lag{0};  // the worst lag of lockbench's own loop
+  std::chrono::nanoseconds client_lag{0};      // the worst lag of lockbench's own loop
+  std::chrono::nanoseconds client_stalled{0};  // the sum of its long lags
   ServerCost server;
 
   // These stay empty unless the workload has them.

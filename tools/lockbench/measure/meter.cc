@@ -115,6 +115,7 @@ void Meter::Summarize(Measurement* measurement) const {
   measurement->first_error = std::string(first_error_.message());
   measurement->two_owners = two_owners_;
   measurement->lost_locks = lost_locks_;
+  measurement->was_denied = !denial_.ok();
   measurement->grants = grants_;
   measurement->cached_grants = cached_grants_;
   measurement->acquire = usual_.acquire.Summarize();
