@@ -60,12 +60,14 @@ absl::Status UseCertificate(SSL_CTX* context, const TlsTexts& texts, const TlsFi
   if (SSL_CTX_use_certificate(context, own) != 1) {
     return Invalid("certificate", files.certificate, "OpenSSL refuses it: its key is too weak");
   }
-  // The intermediate may stand only in the CA file. A root is not sent, because the peer must have it
-  // anyway, and parsing it is expensive.
-  if (chain.size() == 1) chain.push_back(TrustedIssuerOf(context, own));
+  // A root is not sent, because the peer must have it anyway, and parsing it is expensive.
   for (size_t i = 1; i < chain.size(); ++i) {
-    X509* const link = chain[i].get();
-    if (link != nullptr && X509_self_signed(link, 0) != 1) SSL_CTX_add1_chain_cert(context, link);
+    if (X509_self_signed(chain[i].get(), 0) != 1) SSL_CTX_add1_chain_cert(context, chain[i].get());
+  }
+  if (chain.size() == 1) {  // The intermediate may stand only in the CA file.
+    SSL_CTX_build_cert_chain(context,
+                             SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
+    ERR_clear_error();
   }
   const absl::StatusOr<Key> key = ReadKey(texts.key, files.key);
   if (!key.ok()) return key.status();

@@ -509,7 +509,9 @@ class OtherAuthoritiesTest(unittest.TestCase):
         root = pki.Authority()
         issuing = root.intermediate("issuing")
         cluster = PkiCluster(self, 1, ca=issuing)
-        for chain, trusted in ((issuing.pem + root.pem, root.pem), (b"", root.pem + issuing.pem)):
+        self_signed = pki.Authority("issuing", key=issuing.key, seconds=999 * pki.DAY)  # as while a root is being replaced
+        for chain, trusted in ((issuing.pem + root.pem, root.pem), (b"", root.pem + issuing.pem),
+                               (b"", root.pem + issuing.pem + self_signed.pem)):
             cluster.stop(0)
             pki.write(cluster.folder / "node.crt", cluster.node.pem + chain)
             pki.write(cluster.folder / "authority.crt", trusted)
