@@ -21,6 +21,7 @@ namespace {
 
 // Twice the longest TTL or lock-delay, each of which can block a lock for an hour.
 constexpr int64_t kTimeoutMs = 2 * 3'600'000;
+constexpr int64_t kStopMsMax = 3'600'000;
 
 }  // namespace
 
@@ -43,15 +44,15 @@ class FakeCluster::OtherClient {
     if (locks_.contains(name)) return;
     std::optional<AcquireResult> result;
     session_.Acquire(name, {}, [&](AcquireResult acquired) { result = std::move(acquired); });
-    environment_.Settle();
+    environment_.SettleAfterFault();
     // A holder may still be reconnecting to a new leader, or the name may be delayed (at_least,
     // lock_delay). When the lock becomes free, an earlier waiter may get it first, so the loop
     // repeats.
     for (int64_t pause_ms = 10; !result.has_value(); pause_ms *= 2) {
       LOCKD_CHECK(pause_ms < kTimeoutMs, "TakeLock: ", name, " has not become free within hours");
-      while (!result.has_value() && EndHoldersOf(name)) environment_.Settle();
-      environment_.AdvanceUntil([&] { return result.has_value(); },
-                                AddMs(Environment::Now(), pause_ms));
+      while (!result.has_value() && EndHoldersOf(name)) environment_.SettleAfterFault();
+      environment_.AdvanceIfNeeded([&] { return result.has_value(); },
+                                   AddMs(Environment::Now(), pause_ms));
     }
     LOCKD_CHECK(result->granted(), result->ToStatus().ToString());
     locks_[name] = std::move(result->lock);
@@ -63,7 +64,7 @@ class FakeCluster::OtherClient {
     if (result.granted()) {
       Await<ReleaseStatus>([&](auto done) { result.lock.ReleaseUnused(std::move(done)); });
     }
-    environment_.Settle();
+    environment_.SettleAfterFault();
   }
 
   void GiveBack(const std::string& name) {
@@ -74,7 +75,7 @@ class FakeCluster::OtherClient {
 
  private:
   void Await(const std::function<bool()>& condition) {
-    LOCKD_CHECK(environment_.AdvanceUntil(condition, AddMs(Environment::Now(), kTimeoutMs)),
+    LOCKD_CHECK(environment_.AdvanceIfNeeded(condition, AddMs(Environment::Now(), kTimeoutMs)),
                 "the FakeCluster does not respond; check that a majority of its nodes is running");
   }
   template <typename Result, typename Start>
@@ -132,7 +133,7 @@ class FakeCluster::Impl {
       leader = environment->WithNodes([](Nodes& nodes) { return nodes.leader(); });
       return !leader.empty();
     };
-    LOCKD_CHECK(environment->AdvanceUntil(has_leader, AddMs(Environment::Now(), kTimeoutMs)),
+    LOCKD_CHECK(environment->AdvanceIfNeeded(has_leader, AddMs(Environment::Now(), kTimeoutMs)),
                 "the FakeCluster has no leader; check that a majority of its nodes is running");
     return leader;
   }
@@ -195,7 +196,12 @@ FakeCluster::Thread FakeCluster::Start(absl::AnyInvocable<void(std::stop_token)>
 FakeCluster::Thread::~Thread() {
   if (!joinable()) return;
   request_stop();
-  join();
+  environment_->Sleep([this] { return ended_.stop_requested(); },
+                      AddMs(Environment::Now(), kStopMsMax));
+  LOCKD_CHECK(ended_.stop_requested(),
+              "a thread of FakeCluster::Spawn has ignored its stop token for an hour of simulated "
+              "time; if it waits for a lock, first end the outage or give that lock back");
+  thread_.join();
 }
 
 FakeCluster::Thread& FakeCluster::Thread::operator=(Thread&& other) noexcept {
@@ -227,8 +233,10 @@ void FakeCluster::WantLock(const std::string& name) {
 void FakeCluster::EndSession(SessionId session) {
   // A client that is looking for a new leader must attach first. If the cluster is unreachable, the
   // session must expire instead.
-  AdvanceUntil([&] { return impl_->environment->EndSession(session); });
-  impl_->environment->Settle();
+  const auto has_ended = [&] { return impl_->environment->EndSession(session); };
+  impl_->environment->SettleAfterFault();
+  if (!has_ended()) AdvanceUntil(has_ended);
+  impl_->environment->SettleAfterFault();
 }
 
 void FakeCluster::DelayAnswers(milliseconds delay) {
@@ -237,7 +245,7 @@ void FakeCluster::DelayAnswers(milliseconds delay) {
 
 void FakeCluster::SetUnreachable(bool is_unreachable) {
   impl_->environment->SetUnreachable(is_unreachable);
-  impl_->environment->Settle();
+  impl_->environment->SettleAfterFault();
 }
 
 void FakeCluster::KillLeader() {
@@ -246,7 +254,7 @@ void FakeCluster::KillLeader() {
     nodes.Kill(leader);
     return true;
   });
-  impl_->environment->Settle();
+  impl_->environment->SettleAfterFault();
 }
 
 void FakeCluster::RestartNodes() {

@@ -328,7 +328,7 @@ bool FakeEnvironment::EndSession(SessionId session) {
     SettleNodes();
     if (loser) PassOnLate(*loser);
   }
-  Settle();
+  SettleAfterFault();
   const MutexLock lock(&mutex_);
   is_held_back_ = false;
   SettleNodes();
@@ -436,6 +436,14 @@ bool FakeEnvironment::AdvanceUntil(const std::function<bool()>& condition, Local
     if (condition()) return true;
     if (Now() >= end) return false;
   }
+}
+
+void FakeEnvironment::SettleAfterFault() {
+  AdvanceIfNeeded([] { return true; }, Now());
+}
+
+bool FakeEnvironment::AdvanceIfNeeded(const std::function<bool()>& condition, LocalTime end) {
+  return AdvanceUntil(condition, end, spawned_threads_.WasUsed() ? condition : nullptr);
 }
 
 bool FakeEnvironment::Step(LocalTime end) {

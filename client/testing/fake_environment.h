@@ -61,6 +61,10 @@ class FakeEnvironment final : public client::Environment,
   // condition was never true. `is_over` is for Settle.
   bool AdvanceUntil(const std::function<bool()>& condition, LocalTime end,
                     const std::function<bool()>& is_over = {});
+  // These two wait for a thread of Spawn only if the time must advance, so that a test can cause a
+  // fault in the middle of that thread's work.
+  void SettleAfterFault();
+  bool AdvanceIfNeeded(const std::function<bool()>& condition, LocalTime end);
   // Makes Settle and AdvanceUntil run this io_context, which has no thread of its own.
   void Drive(boost::asio::io_context& context);
   [[nodiscard]] SpawnedThreads& spawned_threads() { return spawned_threads_; }

@@ -46,6 +46,7 @@ class Spawn : public BlockingFixture {
     cluster_.Advance(5s);
     EXPECT_EQ(steps, 6);
     cluster_.GiveBack("a");
+    cluster_.Advance(0s);
     EXPECT_EQ(steps, 7);
   }
 };
@@ -105,6 +106,26 @@ TEST_F(Spawn, JoinAdvancesTheTimeForThreadsThatShareAMutex) {
   for (auto& thread : threads) thread.join();
   EXPECT_FALSE(threads.front().joinable());
   EXPECT_EQ(std::chrono::floor<std::chrono::seconds>(BootClock::now() - start), 6s);
+}
+
+TEST_F(Spawn, ALockCanBeTakenInTheMiddleOfAStep) {
+  LeaderElection election(*client_, "a");
+  std::promise<void> has_begun;
+  std::promise<void> may_go_on;
+  const auto worker = cluster_.Spawn([&](const std::stop_token& stop) {
+    const auto step = [&](auto&&...) {
+      has_begun.set_value();
+      may_go_on.get_future().wait();
+      return false;
+    };
+    (void)election.Run(1s, step, stop);
+  });
+  has_begun.get_future().wait();
+  cluster_.WantLock("a");
+  cluster_.TakeLock("a");
+  EXPECT_FALSE(election.leads());
+  cluster_.SetUnreachable(true);
+  may_go_on.set_value();
 }
 
 TEST_F(Spawn, ABusyThreadDoesNotHoldUpACallThatNeedsNoTime) {

@@ -63,7 +63,7 @@ class FakeCluster {
   class Thread {
    public:
     Thread() = default;
-    // Requests a stop, and joins the thread.
+    // Requests a stop, and joins the thread. Aborts if it runs for another simulated hour.
     ~Thread();
     Thread(Thread&&) noexcept = default;
     Thread& operator=(Thread&& other) noexcept;
@@ -106,7 +106,8 @@ class FakeCluster {
 
   // Runs `function` in a new thread, and passes it a std::stop_token if it takes one. Simulated time
   // stands still unless that thread waits inside lockd or has ended. If the time must advance and the
-  // thread stays busy for 30 s of real time, the process aborts.
+  // thread stays busy for 30 s of real time, the process aborts. Calls that cause a fault do not
+  // wait for the thread; Advance does, even with a time of zero.
   template <typename Function>
   [[nodiscard]] Thread Spawn(Function function) {
     return Start([run = std::move(function)]([[maybe_unused]] std::stop_token stop) mutable {
