@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from . import arguments, callbacks, clock, records
 from .arguments import Duration, Name
 from .base import BaseLock
-from .errors import LockdError, LockLost, TooLate, Unavailable
+from .errors import LockdError, LockLost, TooLate, Unavailable, one_line
 
 _KEEP_MAX = 31 * 24 * 3600
 _KEEP_PERIODS = 3
@@ -82,10 +82,10 @@ class Period:
     def check_start(self, lock: BaseLock) -> None:
         """Raises unless the absence of the marker proves that the job is due."""
         if clock.now() >= self._deadline:
-            raise TooLate(f"the job did not run, because the marker '{records.decode(self.marker)}' may have expired "
+            raise TooLate(f"the job did not run, because the marker '{one_line(records.decode(self.marker))}' may have expired "
                           f"during the wait: use a longer keep than {self.keep:g} s")
         if not lock.held:
-            raise Unavailable(f"the job did not run, because lock '{lock.name}' was lost")
+            raise Unavailable(f"the job did not run, because lock '{lock._spec.shown}' was lost")
         lock._is_unused = False
 
     @staticmethod

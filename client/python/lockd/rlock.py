@@ -17,7 +17,7 @@ class _Entry(Generic[L]):
 
     def __init__(self, outer: "_Entry[L] | None", lock: L, scopes: dict[Any, Any]) -> None:
         if outer and not lock.held:
-            raise LockLost(f"lock '{lock.name}' of the enclosing block is no longer held")
+            raise LockLost(f"lock '{lock._spec.shown}' of the enclosing block is no longer held")
         self.lock, self.scopes, self.thread = lock, scopes, current_thread()
         self.sharers: set[_Entry[L]] = outer.sharers if outer else set()  # the open blocks under this grant
 

@@ -73,6 +73,13 @@ class FeaturesTest(WithClients):
         for text in logs.output[0], str(lost.exception), str(busy.exception):
             self.assertIn(shown, text)
 
+    def test_a_name_forges_no_line_in_the_error_of_a_nested_block(self) -> None:
+        lock = self.client.rlock("b\nforged")
+        with self.assertRaises(lockd.LockLost), lock as outer:
+            self.cluster.ask("unlock", "b\nforged")
+            self.assertTrue(eventually(lambda: not outer.held))
+            self.assertRaisesRegex(lockd.LockLost, r"'b\\x0aforged' of the enclosing", lock.__enter__)
+
     def test_a_key_alone_draws_a_warning(self) -> None:
         with mock.patch.dict("os.environ", LOCKD_KEY="a.key"), self.assertLogs("lockd") as logs:
             find_identity(None, None)
