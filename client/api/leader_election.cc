@@ -20,7 +20,8 @@ absl::StatusOr<std::optional<HoldRecord>> LeaderOf(const absl::StatusOr<LockReco
   // Skip entries that only delay the name, or reserve it for a waiting request.
   const auto leader =
       std::find_if(lock->holders.begin(), lock->holders.end(), [](const HoldRecord& hold) {
-        return hold.mode == LockMode::kExclusive && !hold.is_closed && !hold.is_reserved;
+        return hold.mode == LockMode::kExclusive && !hold.is_closed && !hold.is_reserved &&
+               !hold.is_restored;
       });
   if (leader == lock->holders.end()) return std::nullopt;
   return *leader;

@@ -80,7 +80,7 @@ bool WatchProgress::OnPageRefused() {
 
 void WatchProgress::CollectHolds(const LockRecord& lock) {
   for (const HoldRecord& hold : lock.holders) {
-    if (hold.is_closed || hold.is_reserved) continue;
+    if (hold.is_closed || hold.is_reserved || hold.is_restored) continue;
     collected_.push_back({.index = after_index_,
                           .lock_id = lock.lock_id,
                           .token = hold.token,

@@ -418,6 +418,13 @@ func TestRevokedLeaderIsReportedUntilItResigns(t *testing.T) {
 	}
 }
 
+func TestLeaderFromBeforeARestoreIsNotReported(t *testing.T) {
+	restored := &pb.HoldRecord{Token: 1, Mode: pb.LockMode_LOCK_MODE_EXCLUSIVE, IsRevoked: true, IsRestored: true}
+	if leader := leaderOf(&pb.LockRecord{Holds: []*pb.HoldRecord{restored}}); leader != (Leader{}) {
+		t.Fatal(leader)
+	}
+}
+
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	file, foreign := newCertificates(t), newCertificates(t)

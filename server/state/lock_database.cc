@@ -523,8 +523,12 @@ void LockDatabase::CancelSnapshot() {
 uint64_t LockDatabase::CountHeldLocks() const {
   const Slab<HoldRecord>& slab = tables_.locks.hold_slab();
   uint64_t count = 0;
-  for (const HoldSlot hold : slab.live_slots())
-    count += slab[hold].state() == HoldState::kHeld ? 1 : 0;
+  for (HoldSlot hold : slab.live_slots()) {
+    // A lock counts at its first hold, which points back to the last.
+    if (slab[slab[hold].previous].next != kNoRecord) continue;
+    while (hold != kNoRecord && slab[hold].state() != HoldState::kHeld) hold = slab[hold].next;
+    count += hold != kNoRecord ? 1 : 0;
+  }
   return count;
 }
 

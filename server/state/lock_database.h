@@ -147,7 +147,7 @@ class LockDatabase {
   // Names, as the limits count them: including what is dead and not cleaned up.
   [[nodiscard]] uint64_t session_count() const { return tables_.sessions.live_count(); }
   [[nodiscard]] uint64_t lock_count() const { return tables_.locks.hold_count(); }
-  // Unlike lock_count(), this leaves out delayed and reserved names. It visits every hold.
+  // Unlike lock_count(), this counts a shared name once, and no delayed or reserved one. It visits every hold.
   [[nodiscard]] uint64_t CountHeldLocks() const;
   [[nodiscard]] uint64_t waiter_count() const { return tables_.locks.waiting_names(); }
 

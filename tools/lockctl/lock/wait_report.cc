@@ -232,9 +232,11 @@ std::string WaitReport::HolderOf(const LockRecord& lock) const {
   if (holders.empty()) return absl::StrCat("requested by earlier waiters", before);
   const HoldRecord& first = *holders.front();
   const std::string owner = ShownOwner(first.owner_id, first.session_id);
-  if (first.is_closed) {
-    return absl::StrCat("delayed until ", ShownMoment(first.expiration_time),
-                        " by its last holder, ", owner, before);
+  if (first.is_closed || first.is_restored) {
+    return absl::StrCat(
+        "delayed until ", ShownMoment(first.expiration_time),
+        first.is_restored ? " by its holder before a restore, " : " by its last holder, ", owner,
+        before);
   }
   return absl::StrCat(
       first.is_reserved ? "reserved by " : "held by ", owner, " since ",

@@ -144,6 +144,11 @@ std::string ToText(const Unlocked& unlocked, const cli::Screen& screen) {
     return past + (was_alone ? "The lock is now free, or has passed to the next waiter.\n"
                              : "This hold has ended. Any other holds of the lock remain.\n");
   }
+  if (unlocked.hold.is_restored) {
+    return absl::StrCat(past, "This hold is from before a restore, and ends in ",
+                        ShownWithin(unlocked.record.free_in_ms),
+                        ".\nIf its owner has certainly stopped, repeat this command with --now.\n");
+  }
   const bool is_long = unlocked.record.free_in_ms > kLongRevocationMs;
   return absl::StrCat(
       past, was_alone ? "The lock is released" : "This hold ends",

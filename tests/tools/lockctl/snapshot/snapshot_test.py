@@ -89,11 +89,16 @@ class SnapshotTest(LockctlTest):
 
     def test_a_restore_counts_no_markers_and_lists_blocked_locks_as_delayed(self):
         self.hold("held")
+        self.hold("shared", "--shared")
+        self.hold("shared", "--shared")
         self.shell(f"lockctl once job --every 1h -- true && {SAVE} backup")
-        self.assertIn("1 of 1 locks", self.shell(f"{Path(__file__).parents[4]}/tools/package/lockd-restore-drill backup").stdout)
-        self.assertIn(" 1 held locks", self.cluster.restore(0, "backup"))
-        self.assertEqual({lock["status"] for lock in json.loads(self.shell("lockctl list --json --timeout 30s").stdout)}, {"delayed"})
+        self.assertIn("2 of 2 locks", self.shell(f"{Path(__file__).parents[4]}/tools/package/lockd-restore-drill backup").stdout)
+        self.assertIn(" 2 held locks", self.cluster.restore(0, "backup"))
+        listed = json.loads(self.shell("lockctl list --json --timeout 30s").stdout)  # It has only the first hold of each lock.
+        self.assertEqual({lock["status"] for lock in listed if lock["holds"] == 1} | {self.read("get", "shared")["status"]}, {"delayed"})
         self.assertIn("from before a restore", self.shell("lockctl get held").stdout)
+        self.assertIn("before a restore", self.shell("lockctl lock held --try -- true", 124).stderr)
+        self.assertIn("before a restore", self.shell("lockctl unlock held").stdout)
 
     def test_the_printed_command_is_refused_by_a_cluster_that_was_not_restored(self):
         self.hold("live")

@@ -44,7 +44,7 @@ interface Pb {
   interface CancelRequest { int MUTATION = 1, ACQUIRE_ID = 2; }
   interface CancelReply { int RESULT = 2, OUTCOME = 3; }
   interface GetLockRequest { int NAME = 1; }
-  interface HoldRecord { int OWNER_ID = 2, TOKEN = 3, MODE = 4, PERMITS = 5, VALUE = 8, IS_CLOSED = 9, IS_REVOKED = 10; }
+  interface HoldRecord { int OWNER_ID = 2, TOKEN = 3, MODE = 4, PERMITS = 5, VALUE = 8, IS_CLOSED = 9, IS_REVOKED = 10, IS_RESTORED = 12; }
   interface LockRecord { int OWNER_ID = 2, TOKEN = 6, WAITERS = 9, HOLDS = 10; }
   interface GetLockReply { int STAMP = 1, LOCK = 2; }
   interface StatusReply { int MEMBERS = 17; }

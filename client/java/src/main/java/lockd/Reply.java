@@ -182,7 +182,7 @@ sealed interface Reply {
     List<LockInfo.Holder> withRevoked = new ArrayList<>(holders);
     boolean isDelayed = false;
     for (Fields hold : holds) {
-      boolean isClosed = hold.number(Pb.HoldRecord.IS_CLOSED) != 0;
+      boolean isClosed = hold.number(Pb.HoldRecord.IS_CLOSED) != 0 || hold.number(Pb.HoldRecord.IS_RESTORED) != 0;
       boolean isRevoked = hold.number(Pb.HoldRecord.IS_REVOKED) != 0;
       isDelayed |= isClosed || isRevoked;
       if (isClosed || hold.number(Pb.HoldRecord.TOKEN) == 0) continue; // A reservation has no token.

@@ -120,7 +120,8 @@ public class SchemaTest {
         new LockInfo.Holder("v", "o", 3, LockInfo.Mode.EXCLUSIVE, 0));
     Optional<Election.Leader> revoked = Optional.of(new Election.Leader("", "", 2));
     assertReply(new Reply.State(new LockInfo(holders, 0, true), revoked, 0), Frame.GET_LOCK, "GetLockReply",
-        "lock { holds { token: 1 mode: 1 is_closed: true } holds { token: 2 mode: 1 is_revoked: true } "
+        "lock { holds { token: 9 mode: 1 is_revoked: true is_restored: true } "
+        + "holds { token: 1 mode: 1 is_closed: true } holds { token: 2 mode: 1 is_revoked: true } "
         + "holds { owner_id: 'reserved' mode: 1 } holds { token: 4 mode: LOCK_MODE_SHARED } "
         + "holds { token: 3 mode: LOCK_MODE_EXCLUSIVE owner_id: 'o' value: 'v' } }");
   }
