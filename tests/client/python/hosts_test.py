@@ -89,11 +89,11 @@ class HostsTest(unittest.TestCase):
         self.start("gunicorn", "--workers=2", "--log-level=warning", f"--bind=fd://{listener.fileno()}", "exports:site",
                    pass_fds=[listener.fileno()])
         self.assertEqual([post(), post()], [202, 409])
-        cluster.ask("unlock", "export/7", "--now")  # The first task must not run.
-        self.assertEqual(post(), 202)
-        token = json.loads(cluster.ask("get", "export/7", "--json"))["token"]
+        cluster.ask("unlock", "export/7")  # The first task must not export, but confirm the loss.
         self.start("celery", "--quiet", "--app=exports", "worker", "--pool=prefork", "--concurrency=1", "--loglevel=critical",
                    "--without-mingle", "--without-gossip", "--without-heartbeat")
+        self.assertTrue(eventually(lambda: post() == 202))
+        token = json.loads(cluster.ask("get", "export/7", "--json"))["token"]
         self.assertTrue(eventually(lambda: os.path.exists("started") and Path("started").read_text()))
         self.assertEqual((Path("started").read_text(), post()), (token, 409))
         Path("may_end").touch()
