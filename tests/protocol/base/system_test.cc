@@ -133,21 +133,21 @@ TEST(System, ReadsOnlyTheDescendantsOfAQuietProcess) {
   EXPECT_EQ(visible.contains(getpid()), !lists_children);
 }
 
-TEST(System, FindsADescendantWhileItsSiblingsComeAndGo) {
-  const Family family([](auto report) {
+TEST(System, FindsADescendantWhileItsOlderSiblingsExit) {
+  int exits[2];  // Each byte ends one sibling.
+  ASSERT_TRUE(OpenPipe(exits));
+  const Family family([&](auto report) {
     std::signal(SIGCHLD, SIG_IGN);
-    for (int number = 0; number < 400; ++number) {
-      if (fork() != 0) continue;
-      usleep(static_cast<useconds_t>(200'000 + 500 * number));
-      _exit(0);
+    for (int number = 0; number < 300; ++number) {
+      if (char byte = 0; fork() == 0) _exit(read(exits[0], &byte, 1) == 1 ? 0 : 1);
     }
     if (fork() == 0) report();
   });
-  std::set<pid_t> visible;
-  for (int round = 0; round < 300 && visible.size() != 2; ++round) {
-    visible = family.Visible();
-    ASSERT_TRUE(visible.contains(family.reporter())) << round;
+  for (int round = 0; round < 30; ++round) {
+    ASSERT_EQ(write(exits[1], "0123456789", 10), 10);
+    ASSERT_TRUE(family.Visible().contains(family.reporter())) << round;
   }
+  for (const int end : exits) close(end);
 }
 
 TEST(System, EverySignalHasAName) {
