@@ -14,7 +14,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from nodes import TIMEOUT, ApiCluster, eventually, free_address, shared_cluster
+from nodes import BIN, TIMEOUT, ApiCluster, eventually, free_address, shared_cluster
 
 ROOT = Path(__file__).resolve().parents[3]
 
@@ -80,7 +80,10 @@ class HostsTest(unittest.TestCase):
                 pathlib.Path("started").write_text(token)
                 while not os.path.exists("may_end"):
                     time.sleep(0.02)
+                ending = pathlib.Path("may_end").read_text()
                 os.remove("may_end")
+                if ending:
+                    raise SystemExit(ending)  # as at the time limit
             def site(environment, start_response):
                 start_response("202 Accepted" if start_export(7) else "409 Conflict", [])
                 return []
@@ -98,6 +101,12 @@ class HostsTest(unittest.TestCase):
         self.assertEqual((Path("started").read_text(), post()), (token, 409))
         Path("may_end").touch()
         self.assertTrue(eventually(lambda: status() == "free"))
+        self.assertEqual(post(), 202)
+        Path("ending").write_text("killed")
+        os.rename("ending", "may_end")
+        self.assertTrue(eventually(lambda: not os.path.exists("may_end")))
+        self.assertEqual(subprocess.run([BIN / "lockctl", "lock", "export/7", "--wait=2s", "--endpoints", cluster.endpoints[0], "--", "true"],
+                                        capture_output=True, check=False).returncode, 124)
 
     def test_multiprocessing_leaves_no_sessions(self):
         def sessions():
