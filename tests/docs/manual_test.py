@@ -19,6 +19,7 @@ import re
 import sys
 import tempfile
 import unittest
+import urllib.request
 from pathlib import Path
 
 import pages
@@ -116,6 +117,10 @@ class Runner:
             step.real = terminal.read(lambda lines: len(lines) == len(step.shown))
         if terminal.is_busy != step.keeps_running:
             return "The command did not end." if terminal.is_busy else "The command ended too early."
+        for address in re.findall(r"Its web UI is at (http://\S+/)", "\n".join(step.real)):
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address, timeout=30) as page:
+                if page.headers.get_content_type() != "text/html":
+                    return f"{address} is no web page."
         if not pages.matches(step.shown, step.real):
             if not pages.can_rewrite(step):
                 return "The output differs, and cannot be rewritten automatically."

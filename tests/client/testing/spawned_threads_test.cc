@@ -135,5 +135,31 @@ TEST_F(Spawn, ABusyThreadDoesNotHoldUpACallThatNeedsNoTime) {
   may_end.set_value();
 }
 
+void AdvanceBesideABusyThread() {
+  testing::FakeCluster cluster;
+  const auto worker = cluster.Spawn([] {
+    for (;;) WaitInRealTime();
+  });
+  cluster.Advance(1s);
+}
+
+void EndWhileAThreadWaitsForAMutex() {
+  testing::FakeCluster cluster;
+  BlockingClient client(cluster.client_options());
+  Lockable mutex(client, "a");
+  cluster.SetUnreachable(true);
+  const auto worker = cluster.Spawn([&] { const std::lock_guard guard(mutex); });
+}
+
+TEST(SpawnDeathTest, AThreadThatStaysBusyIsNamed) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_DEATH(AdvanceBesideABusyThread(), "Spawn has been busy for 30 s");
+}
+
+TEST(SpawnDeathTest, AThreadThatIgnoresItsStopTokenIsNamed) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_DEATH(EndWhileAThreadWaitsForAMutex(), "Spawn has ignored its stop token");
+}
+
 }  // namespace
 }  // namespace lockd

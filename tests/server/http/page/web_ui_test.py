@@ -232,6 +232,7 @@ class ClusterTest(PageTest):
         self.assertEqual(browser.texts(".tiles dd")[:2], ["0", "3"])  # held, and delayed
         self.assertEqual(browser.texts("tr:has([data-label='Last success']) :is(td.main, .badge)"),
                          ["report", "failed", "payroll", "missing", "backup", "done"])
+        browser.wait_for("ago (period 2030-01-15)")
         browser.emulate(1200, 1300)
         self.picture("jobs")
         browser.click("backup")
