@@ -90,7 +90,8 @@ class QuotaTest(unittest.TestCase):
                 waiting = pool.submit(second.lock, "billing/b")
                 self.assertTrue(eventually(lambda: waiting.done() or any(why in line for line in logs.output)))
             first.close()
-            self.assertTrue(waiting.result(TIMEOUT).token)
+            with waiting.result(TIMEOUT) as lock:
+                self.assertTrue(lock.token)
 
             environment = {**os.environ, "LOCKD_ENDPOINTS": cluster.endpoints[0], **cluster.identity("billing-1")}
             with subprocess.Popen([BIN / "lockctl", "lock", "--timeout=1m", "billing/c", "--", "true"], env=environment,
