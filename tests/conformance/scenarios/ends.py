@@ -138,8 +138,8 @@ class _Trial:
         if not poll(lambda: self._run.entries(waiter, "queue"), _WAIT):
             raise Inconclusive(f"{waiter} was not seen in the queue")
         [successor] = self._run.queue_all(self._rival, [self._lock])
-        if not is_cancelled:
-            sleep_until(waiter.started + _WAIT - 1)
+        # The reply that opens the session must arrive first. Without it, a client cannot withdraw its request.
+        sleep_until(time.monotonic() + _STALL if is_cancelled else waiter.started + _WAIT - 1)
         self._connection.disturb()
         if is_cancelled:
             waiter.cancel()
