@@ -2,12 +2,16 @@
 """Measures what a failover costs a crowd of C++ holders with mutual TLS. Run it as root, with unshare --net.
 
 The exit status is 1 if a holder has lost its lock. The case slow-java instead starts one Java client with 0.15 of a core, and
-fails unless that gets its lock. It needs client/java/build.sh.
+fails unless that gets its lock. It needs client/java/build.sh. The case costs prints the CPU time that a node spends on a
+handshake.
 """
 import argparse
 import json
 import os
 import signal
+import socket
+import ssl
+import statistics
 import subprocess
 import sys
 import time
@@ -123,24 +127,52 @@ def measure_slow_java(scope: unittest.TestCase, arguments: argparse.Namespace) -
     return int(not event.startswith("granted"))
 
 
+def measure_costs(scope: unittest.TestCase, arguments: argparse.Namespace) -> int:
+    cluster = Crowd(scope, arguments).cluster
+    context, (host, port) = cluster.tls("admin"), cluster.endpoints[0].split(":")
+
+    def cpu_ms() -> float:
+        return sum(int(path.read_text().split()[0]) for path in Path(f"/proc/{cluster.nodes[0].pid}/task").glob("*/schedstat")) / 1e6
+
+    def connect(ticket: ssl.SSLSession | None) -> ssl.SSLSession | None:
+        with context.wrap_socket(socket.create_connection((host, int(port))), server_hostname=host, session=ticket) as connection:
+            connection.sendall(b"no frame" * 8)
+            while connection.recv(4096):  # The node sends a ticket, and closes the connection.
+                pass
+            scope.assertEqual(connection.session_reused, ticket is not None)
+            return connection.session
+
+    for name, ticket in (("full", None), ("resumed", connect(None))):
+        rounds = []
+        for _ in range(5):
+            before = cpu_ms()
+            for _ in range(200):
+                connect(ticket)
+            rounds.append((cpu_ms() - before) / 200)
+        print(f"costs: a {name} handshake takes {statistics.median(rounds):.2f} ms of a node's CPU time", flush=True)
+    return 0
+
+
 def main() -> int:
+    others = {"slow-java": measure_slow_java, "costs": measure_costs}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("bin", type=Path, help="the folder of the programs")
-    parser.add_argument("--fault", action="append", choices=(*FAULTS, "slow-java"), help="default: all but slow-java")
+    parser.add_argument("--fault", action="append", choices=(*FAULTS, *others), help=f"default: {', '.join(FAULTS)}")
     parser.add_argument("--holders", type=int, default=800, help="for a kill or a restart of the leader (default: 800)")
     parser.add_argument("--jobs", action="store_true", help="run a lockctl for each, instead of one client with all sessions")
     parser.add_argument("--ttl", default="10s", help="of the holders, and with --jobs also their grace (default: 10s)")
     parser.add_argument("--slowdown", type=int, default=1, metavar="N", help="make the nodes' handshakes take N times as long")
     arguments = parser.parse_args()
+    if "OPENSSL_CONF" not in os.environ:  # The machine's own settings, which Python has loaded, can prefer a slower key exchange.
+        os.execve(sys.executable, sys.orig_argv, os.environ | {"OPENSSL_CONF": os.devnull})
     require_own_network()
     os.environ["LOCKD_BIN"] = str(arguments.bin.resolve())
-    os.environ.setdefault("OPENSSL_CONF", os.devnull)  # stock settings; the machine's own can prefer a slower key exchange
     sys.path += [str(ROOT / "client/python"), str(ROOT / "tests/support/python")]
     lost = 0
     for fault in arguments.fault or FAULTS:
         scope = unittest.TestCase()
         try:
-            lost += measure_slow_java(scope, arguments) if fault == "slow-java" else measure(scope, arguments, fault)
+            lost += others[fault](scope, arguments) if fault in others else measure(scope, arguments, fault)
         finally:
             scope.doCleanups()
     return 1 if lost else 0

@@ -147,8 +147,10 @@ void EndWhileAThreadWaitsForAMutex() {
   testing::FakeCluster cluster;
   BlockingClient client(cluster.client_options());
   Lockable mutex(client, "a");
-  cluster.SetUnreachable(true);
+  cluster.TakeLock("a");
   const auto worker = cluster.Spawn([&] { const std::lock_guard guard(mutex); });
+  cluster.Advance(1s);
+  cluster.SetUnreachable(true);
 }
 
 TEST(SpawnDeathTest, AThreadThatStaysBusyIsNamed) {
