@@ -148,16 +148,16 @@ void Health::Fill(pb::StatusReply* status) const {
 
 void Health::FindLeaderProblems(Problems* problems) const {
   const raft::Raft& raft = *context_.raft;
+  const bool is_joining = formation_.is_forming() || !formation_.participates();
   if (context_.is_loading) {
     problems->Set("loading", "this node is loading its snapshot");
-  } else if (context_.is_stray) {
+  } else if (context_.is_stray ||
+             (!is_joining && raft.is_leader() && !peers_.sole_voter_refusal().empty())) {
     problems->Set("not_joined", peers_.sole_voter_refusal());
-  } else if (formation_.is_forming() || !formation_.participates()) {
+  } else if (is_joining) {
     const std::string reason = formation_.WaitsFor();
     problems->Set("not_joined", absl::StrCat("this node has not joined a cluster yet",
                                              reason.empty() ? "" : ": ", reason));
-  } else if (raft.is_leader() && !peers_.sole_voter_refusal().empty()) {
-    problems->Set("not_joined", peers_.sole_voter_refusal());
   } else if (raft.is_leader()) {
     // A follower whose disk hangs still answers heartbeats, so the leader does not step down.
     if (stalled_since_ && raft.commit_index() == sampled_commit_ &&
