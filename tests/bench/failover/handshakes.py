@@ -16,6 +16,7 @@ import subprocess
 import sys
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
 
@@ -146,8 +147,8 @@ def measure_costs(scope: unittest.TestCase, arguments: argparse.Namespace) -> in
         rounds = []
         for _ in range(5):
             before = cpu_ms()
-            for _ in range(200):
-                connect(ticket)
+            with ThreadPoolExecutor(16) as clients:
+                list(clients.map(connect, [ticket] * 200))
             rounds.append((cpu_ms() - before) / 200)
         print(f"costs: a {name} handshake takes {statistics.median(rounds):.2f} ms of a node's CPU time", flush=True)
     return 0
