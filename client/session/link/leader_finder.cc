@@ -1,6 +1,7 @@
 #include "client/session/link/leader_finder.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "client/session/replies.h"
@@ -364,13 +365,16 @@ bool LeaderFinder::PrefersLeader(LocalTime now, const OpenDial& dial,
 }
 
 // After the leader has failed, another member that accepts a connection is probably busy with the
-// other clients, and not frozen. Further dials would only add to the work of the nodes.
+// other clients, and further dials would only add to the work of the nodes. But a cluster of five
+// also works with a frozen follower, so the search needs one member more than can be frozen.
 bool LeaderFinder::IsPatient(LocalTime now, absl::string_view address) const {
   if (direct_address_.empty() || now >= search_began_at_ + patience_ns_) return false;
-  return std::ranges::any_of(dials_, [&](const OpenDial& dial) {
+  const auto accepted = std::ranges::count_if(dials_, [&](const OpenDial& dial) {
     return dial.connected_at && dial.address != direct_address_ && IsOfOneMember(dial.address) &&
            (address.empty() || (dial.address == address && !dial.is_kept()));
   });
+  const auto tolerated_failures = (std::ssize(members_) - 1) / 2;
+  return accepted > 0 && (!address.empty() || accepted >= tolerated_failures);
 }
 
 bool LeaderFinder::IsConnectedTo(const std::string& address) const {

@@ -346,6 +346,25 @@ TEST(LeaderFinder, APatientClientWaitsForABusyFollowerAndThenForABusyLeader) {
   }
 }
 
+TEST(LeaderFinder, APatientClientOfFiveNodesGetsPastOneFrozenFollower) {
+  for (const Does others : {Does::kLead, Does::kAccept}) {
+    const std::vector<std::string> members = {"leader", "a", "b", "c", "d"};
+    FinderWorld world(members);
+    world.finder.OnMembers(members);
+    world.finder.Start(world.now);
+    ASSERT_TRUE(world.Run(5, All(Does::kLead)));
+    world.finder.set_patience_ns(2'000 * kNanosPerMilli);
+    world.finder.OnFailure(world.now);
+    int dials = 0;
+    const auto network = [&](const std::string& address) -> FinderWorld::Node {
+      if (address == "leader") return {Does::kRefuse};
+      return {++dials == 1 ? Does::kAccept : others};
+    };
+    EXPECT_EQ(world.Run(others == Does::kLead ? 400 : 1'990, network), others == Does::kLead);
+    EXPECT_EQ(dials, 2);
+  }
+}
+
 TEST(LeaderFinder, ADirectClientTriesTheLeaderOnceBeforeItTakesARelay) {
   for (const Does leader : {Does::kLead, Does::kAccept, Does::kNothing, Does::kRefuse}) {
     FinderWorld world({"leader", "a"});
