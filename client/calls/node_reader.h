@@ -95,6 +95,8 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   // Returns a time just before the transmission that the last successful Read got its reply for.
   [[nodiscard]] BootClock::time_point asked_at() const { return asked_at_; }
   [[nodiscard]] ClusterId cluster_id() const { return *options_.cluster_id; }
+  // Returns true if the last read has met a node of another cluster.
+  [[nodiscard]] bool has_met_other_cluster() const { return troubles_.HasOtherCluster(); }
 
  private:
   enum class Attempt : uint8_t {

@@ -35,13 +35,18 @@ asio::awaitable<absl::StatusOr<LockEvent>> WatchCore::Next(
     co_return absl::FailedPreconditionError("another call of Next on this watch is in progress");
   if (!std::exchange(has_started_, true)) AddWeak(shared_->watches, shared_from_this());
   is_busy_ = true;
-  const absl::Status status = co_await Learn(wait, cancellation);
+  absl::Status status = co_await Learn(wait, cancellation);
   is_busy_ = false;
   cancellation->Detach();
   if (status.ok()) {
     LockEvent event = progress_.Take();
     event.cluster_id = *cluster_id_;
     co_return event;
+  }
+  const NodeReader* const failed = leader_ != nullptr ? leader_.get() : node_.get();
+  if (absl::IsUnavailable(status) && failed != nullptr && failed->has_met_other_cluster()) {
+    status = absl::UnavailableError(absl::StrCat(
+        status.message(), " (a watch stays with its cluster, so start a new one after a restore)"));
   }
   // If only the wait has ended, the connections are intact and are kept.
   if (!absl::IsDeadlineExceeded(status)) node_ = leader_ = nullptr;

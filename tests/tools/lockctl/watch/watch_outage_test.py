@@ -42,8 +42,14 @@ class WatchOutageTest(unittest.TestCase):
         self.follow("observe", "x")
         self.cluster.stop(0)
         self.expect("stderr", "connection refused")
+        self.assertNotIn("restore", self.read("stderr"))
         other.start(0, f"--client-listen={self.cluster.endpoints[0]}")
         self.expect("stderr", "this node belongs to cluster")
+        self.expect("stderr", "start a new one after a restore")
+        other.stop(0)
+        self.cluster.start(0)
+        self.cluster.ask("lock", "x", "--owner=returned", "--", "true")
+        self.expect("stdout", "returned")
 
 
 unittest.main()
