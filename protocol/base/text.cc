@@ -90,6 +90,10 @@ bool HostPort::is_dialable() const {
 
 absl::StatusOr<HostPort> ParseHostPort(absl::string_view text) {
   const auto error = [text] {
+    if (text.find('@') != absl::string_view::npos) {
+      return absl::InvalidArgumentError(
+          "an address cannot contain a user name or password; write only host:port");
+    }
     return absl::InvalidArgumentError(
         absl::StrCat("\"", EscapeName(text),
                      "\" is not host:port with a port from 0 to 65535, such as 127.0.0.1:7420"));

@@ -162,6 +162,9 @@ absl::Status Complete(Config& config, const Typed& typed, const Knobs& knobs) {
     if (!status.ok()) return status;
   } else if (config.peers_given) {
     absl::StatusOr<std::vector<state::Member>> parsed = ParsePeers(typed.peers);
+    // A password can contain commas, so no entry is safe to quote.
+    if (!parsed.ok() && typed.peers.find('@') != std::string::npos)
+      return Invalid("--peers", "write ID=HOST:PORT,... without a user name or password");
     if (!parsed.ok()) return Invalid("--peers", parsed.status().message());
     config.peers = *std::move(parsed);
   } else {

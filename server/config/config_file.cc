@@ -148,7 +148,8 @@ class ConfigReader {
     FileSetting setting{
         .name = NameOf(written), .written = std::string(written), .value = {}, .place = Place()};
     if (equals == absl::string_view::npos || setting.name.empty()) {
-      return Wrong(absl::StrCat(ShownRest(), " is not NAME = VALUE, such as ",
+      // The line is not quoted, because the file may be a token file that was given by mistake.
+      return Wrong(absl::StrCat("this line is not NAME = VALUE, such as ",
                                 is_environment_ ? "LOCKD_ENDPOINTS=node1:7420" : "node-id = 1"));
     }
     rest_.remove_prefix(equals + 1);

@@ -250,8 +250,10 @@ absl::StatusOr<std::vector<FileSetting>> Knobs::ReadFile() {
           setting->place, ": ", written, " cannot be set in a file: give it as --", setting->name));
     }
     if (Find(setting->name) == nullptr) {
+      // A secret in base64 ends with = or ==, and so looks like a setting.
+      const bool may_be_secret = setting->value.empty() || setting->value == "=";
       return absl::InvalidArgumentError(
-          absl::StrCat(setting->place, ": unknown setting ", written,
+          absl::StrCat(setting->place, ": unknown setting", may_be_secret ? "" : " " + written,
                        DidYouMean(NearestName(setting->name, Names()))));
     }
     const bool is_list = absl::EndsWith(Find(setting->name)->option->get_type_name(), ",...");

@@ -245,6 +245,17 @@ TEST_F(ConfigFile, IsRefusedWithFileLineAndCause) {
               StartsWith("lockd: FILE:3: rejoin cannot be set in a file"));
 }
 
+TEST_F(ConfigFile, ErrorsQuoteNoSecret) {
+  for (const char* const text :
+       {"hunter2hunter2hunter2", "hunter2hunter2hunter2=", "hunter2hunter2hunter2==",
+        "hunter2/hunter2+hunter2=", "join = me:hunter2@a:7421", "join = https://me:hunter2@a",
+        "client-advertise = me:hunter2@a:7420", "peers = 1=me:hunter2@a:7421",
+        "peers = me:hunter2@a:7421", "peers = 1=me:hunter2,hunter2@a:7421"}) {
+    EXPECT_THAT(ErrorOf(text), StartsWith("lockd: FILE:1: ")) << text;
+    EXPECT_THAT(ErrorOf(text), testing::Not(HasSubstr("hunter2")));
+  }
+}
+
 TEST_F(ConfigFile, SaysWhatIsHardlyMeant) {
   EXPECT_THAT(Parse("# node-id = 3\n").warnings, ElementsAre(HasSubstr("contains no settings")));
   // The first line wins, as in the released version.
