@@ -13,6 +13,8 @@
 namespace lockd::lockbench {
 namespace {
 
+constexpr uint64_t kGrantsForP99 = 100;
+
 // A hand-over takes one commit, like a release, which is measured in every cycle and never queues.
 double CommitSeconds(const Measurement& measurement) {
   return static_cast<double>(measurement.release.p50_us) / 1e6;
@@ -114,6 +116,8 @@ std::vector<std::string> FailedChecks(const Arguments& arguments, const Measurem
   fail_if(!is_idle && measurement.Cycles() == 0, "no cycle completed");
   fail_if(arguments.max_p99.count() > 0 && std::chrono::microseconds(p99_us) > arguments.max_p99,
           "the p99 of acquires is above ", FormatDurationMs(arguments.max_p99.count()));
+  fail_if(arguments.max_p99.count() > 0 && measurement.grants < kGrantsForP99, "a p99 needs ",
+          kGrantsForP99, " grants, but the run had ", measurement.grants, " (raise --seconds)");
   fail_if(!measurement.final_read.ok(), "the cluster was unavailable at the end");
   fail_if(measurement.was_interrupted, "the run was interrupted");
   return failed;

@@ -542,6 +542,16 @@ TEST(LockbenchVerdict, AnEarlierOutageIsNotBlamedOnAShortQueue) {
   EXPECT_EQ(LimitOfRate(arguments, run), Limit::kCluster);
 }
 
+TEST(LockbenchVerdict, AP99NeedsAHundredGrants) {
+  const auto report = [](const Arguments& arguments) {
+    return ToText(arguments, RunOf(arguments, 0));
+  };
+  EXPECT_THAT(report(Parsed({"--rate", "9", "--max-p99", "1s"})),
+              HasSubstr("FAILED: a p99 needs 100 grants, but the run had 90"));
+  EXPECT_THAT(report(Parsed({"--rate", "10", "--max-p99", "1s"})), HasSubstr("the check passed"));
+  EXPECT_THAT(report(Parsed({"--rate", "9", "--check"})), HasSubstr("the check passed"));
+}
+
 TEST(LockbenchVerdict, EachFailureFailsTheCheck) {
   const Arguments arguments = Parsed({"--rate", "100", "--max-p99", "50ms"});
   Measurement healthy = RunOf(arguments, 0);
