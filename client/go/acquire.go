@@ -68,7 +68,12 @@ func (a *acquire) refuse(kind error, cause string) {
 const whyBusy = "it is held or delayed, or an earlier request waits for it; see lockctl explain"
 
 func notGranted(kind error, request *pb.AcquireRequest, cause string) *failure {
-	return fail(kind, "lock %q was not granted: %s", request.Name, cause)
+	// The cluster does not report which of several names is the cause.
+	names := fmt.Appendf(nil, "%q", request.Name)
+	for _, claim := range request.Also {
+		names = fmt.Appendf(names, ", %q", claim.Name)
+	}
+	return fail(kind, "lock %s was not granted: %s", names, cause)
 }
 
 func (s *session) failWaiters(err error) {

@@ -30,6 +30,9 @@ func TestModes(t *testing.T) {
 	if err := errorOf(client.TryLock(background, "rw")); !strings.Contains(err.Error(), "held or delayed") {
 		t.Error("the error blames a holder:", err)
 	}
+	if err := errorOf(client.TryLock(background, "free", Also(Update, "rw"))); !strings.Contains(err.Error(), `"free", "rw"`) {
+		t.Error("the error omits the busy name:", err)
+	}
 	expect(t, errorOf(client.TryLock(background, "rw", Update)), ErrBusy)
 
 	hold(t, client, "pool", Permits(2, 3))

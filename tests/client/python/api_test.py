@@ -61,6 +61,7 @@ class FeaturesTest(WithClients):
         self.client.lock("delayed", at_least=60).release()
         with self.assertRaisesRegex(lockd.TimedOut, "'delayed' is held or delayed.*lockctl explain"):
             self.rival.lock("delayed", wait=0)
+        self.assertRaisesRegex(lockd.TimedOut, "'available, delayed'", self.rival.lock, ["available", "delayed"], wait=0)
 
     def test_a_name_forges_no_line_of_a_log(self) -> None:
         name, shown = "a\nforged\u2028", r"'a\x0aforged\xe2\x80\xa8'"

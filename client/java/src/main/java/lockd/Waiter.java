@@ -42,8 +42,10 @@ final class Waiter {
 
   void failAsBusy() {
     long millis = (waitUntil - submittedAt) / Clock.MILLISECOND;
+    // The cluster does not report which of several names is busy.
+    String names = String.join("', '", request.claims.stream().map(claim -> LockRequest.oneLine(claim.name())).toList());
     result.completeExceptionally(
-        new TimeoutException(request + " is busy" + (millis > 0 ? " after " + millis + " ms" : "")
+        new TimeoutException("lock '" + names + "' is busy" + (millis > 0 ? " after " + millis + " ms" : "")
             + ": it is held or delayed, or an earlier request waits for it; see lockctl explain"));
   }
 }

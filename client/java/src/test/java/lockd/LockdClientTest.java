@@ -74,6 +74,9 @@ public class LockdClientTest {
     client.acquire(request.withAtLeast(LONG)).close();
     String message = assertThrows(TimeoutException.class, () -> other.acquire(request, Duration.ZERO)).getMessage();
     assertTrue(message, message.startsWith("lock 'a\\x0ab' is busy: it is held or delayed"));
+    LockRequest both = exclusive("a").and(request);
+    message = assertThrows(TimeoutException.class, () -> other.acquire(both, Duration.ZERO)).getMessage();
+    assertTrue(message, message.startsWith("lock 'a', 'a\\x0ab' is busy"));
   }
 
   @Test
