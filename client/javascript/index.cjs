@@ -541,6 +541,7 @@ function refuseGenerator(work) {
 }
 function escapeName(name) {
   check(typeof name === "string" && name !== "", "a lock name must be a string that is not empty");
+  check(!new RegExp("\\p{Surrogate}", "u").test(name), "a lock name must be valid Unicode, but this one has half of a surrogate pair");
   return name.replaceAll("\\", "\\x5c");
 }
 function unescapeText(text2) {

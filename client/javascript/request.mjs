@@ -33,6 +33,7 @@ export function refuseGenerator(work) {
 /** @type {(name: string) => string} */
 export function escapeName(name) {
   check(typeof name === "string" && name !== "", "a lock name must be a string that is not empty");
+  check(!/\p{Surrogate}/u.test(name), "a lock name must be valid Unicode, but this one has half of a surrogate pair");
   return name.replaceAll("\\", "\\x5c");
 }
 

@@ -84,7 +84,14 @@ class Package(SharedClusterTest):
             }, {permits: 2, of: 3, value: "ä\\n", atLeastMs: 60_000});
             const {status, holders} = await client.get(odd);
             assert.deepEqual([status, holders], ["delayed", []]);
+            await assert.rejects(client.lock([name, odd], {waitMs: 0}), {message: /^lock ".*", ".*é.*" is busy/});
             await assert.rejects(client.lock(odd, {waitMs: 0}), {code: "busy", message: /^lock ".*" is busy: .*delayed.*lockctl explain$/});""")
+
+    def test_a_name_that_was_cut_inside_a_character_is_invalid(self):
+        self.run_program("""
+            const whole = name + String.fromCodePoint(0x1f512);
+            for (const method of ["get", "leader", "tryLock"]) await assert.rejects(client[method](whole.slice(0, -1)), {code: "invalid"});
+            assert.equal((await client.withLock(whole, () => client.get(whole))).status, "held");""")
 
     def test_an_outage_is_described_in_words_with_one_address(self):
         cluster = Cluster(self, 3)
