@@ -96,6 +96,8 @@ class SnapshotTest(LockctlTest):
         self.assertIn(" 2 held locks", self.cluster.restore(0, "backup"))
         listed = json.loads(self.shell("lockctl list --json --timeout 30s").stdout)  # It has only the first hold of each lock.
         self.assertEqual({lock["status"] for lock in listed if lock["holds"] == 1} | {self.read("get", "shared")["status"]}, {"delayed"})
+        self.assertEqual({lock["holders"][0]["state"] for lock in listed}, {"delayed"})
+        self.assertIn("oldest delayed", self.shell("lockctl list shared").stdout)
         self.assertIn("from before a restore", self.shell("lockctl get held").stdout)
         self.assertIn("before a restore", self.shell("lockctl lock held --try -- true", 124).stderr)
         self.assertIn("before a restore", self.shell("lockctl unlock held").stdout)
