@@ -365,16 +365,15 @@ bool LeaderFinder::PrefersLeader(LocalTime now, const OpenDial& dial,
 }
 
 // After the leader has failed, another member that accepts a connection is probably busy with the
-// other clients, and further dials would only add to the work of the nodes. But a cluster of five
-// also works with a frozen follower, so the search needs one member more than can be frozen.
+// other clients, and further dials would only add to the work of the nodes. But a larger cluster
+// also works with a frozen follower or learner, so the search needs half of the members.
 bool LeaderFinder::IsPatient(LocalTime now, absl::string_view address) const {
   if (direct_address_.empty() || now >= search_began_at_ + patience_ns_) return false;
   const auto accepted = std::ranges::count_if(dials_, [&](const OpenDial& dial) {
     return dial.connected_at && dial.address != direct_address_ && IsOfOneMember(dial.address) &&
            (address.empty() || (dial.address == address && !dial.is_kept()));
   });
-  const auto tolerated_failures = (std::ssize(members_) - 1) / 2;
-  return accepted > 0 && (!address.empty() || accepted >= tolerated_failures);
+  return accepted > 0 && (!address.empty() || accepted >= std::ssize(members_) / 2);
 }
 
 bool LeaderFinder::IsConnectedTo(const std::string& address) const {

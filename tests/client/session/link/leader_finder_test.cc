@@ -346,9 +346,11 @@ TEST(LeaderFinder, APatientClientWaitsForABusyFollowerAndThenForABusyLeader) {
   }
 }
 
-TEST(LeaderFinder, APatientClientOfFiveNodesGetsPastOneFrozenFollower) {
-  for (const Does others : {Does::kLead, Does::kAccept}) {
-    const std::vector<std::string> members = {"leader", "a", "b", "c", "d"};
+TEST(LeaderFinder, APatientClientOfALargerClusterGetsPastOneFrozenMember) {
+  for (const auto& row : {std::pair(4u, Does::kLead), {5u, Does::kLead}, {5u, Does::kAccept}}) {
+    const Does others = row.second;
+    std::vector<std::string> members = {"leader", "a", "b", "c", "d"};
+    members.resize(row.first);
     FinderWorld world(members);
     world.finder.OnMembers(members);
     world.finder.Start(world.now);
