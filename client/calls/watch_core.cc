@@ -169,8 +169,8 @@ asio::awaitable<absl::Status> WatchCore::CheckNode(std::shared_ptr<NodeReader> n
 asio::awaitable<absl::Status> WatchCore::Confirm(std::shared_ptr<CallCancellation> cancellation) {
   const std::shared_ptr<NodeReader> leader = Ready(&leader_, false, *cancellation);
   const absl::StatusOr<uint64_t> committed = co_await ReadCommittedIndex(*shared_, *leader);
-  leader_ = nullptr;
   if (!committed.ok()) co_return committed.status();
+  leader_ = nullptr;
   confirmed_at_ = Clock::now();
   progress_.OnCommitted(*committed);
   co_return absl::OkStatus();
