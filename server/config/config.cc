@@ -326,6 +326,18 @@ std::string Describe(const std::vector<EffectiveSetting>& settings) {
   return std::string(absl::StripSuffix(text, "\n"));
 }
 
+// Messages quote what the user has written. This turns each "me:secret@host" into "me:***@host".
+std::string HidePasswords(absl::string_view message) {
+  std::vector<std::string> words = absl::StrSplit(message, ' ');
+  for (std::string& word : words) {
+    const size_t colon = word.find(':');
+    const size_t at = word.rfind('@');
+    if (at != std::string::npos && colon < at)
+      word = absl::StrCat(word.substr(0, colon), ":***", word.substr(at));
+  }
+  return absl::StrJoin(words, " ");
+}
+
 }  // namespace
 
 ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
@@ -336,7 +348,7 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
   DeclareAll(app, knobs, parsed, typed);
   const auto refuse = [&parsed](absl::string_view why) {
     parsed.exit_status = kExitUsage;
-    parsed.text = absl::StrCat("lockd: ", why);
+    parsed.text = absl::StrCat("lockd: ", HidePasswords(why));
   };
   try {
     app.parse(argc, argv);
@@ -363,7 +375,7 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
     return parsed;
   }
   absl::Status status = knobs.Settle();
-  parsed.warnings = knobs.warnings();
+  for (const std::string& text : knobs.warnings()) parsed.warnings.push_back(HidePasswords(text));
   // The file of a node that has joined the old cluster needs no change for a restore.
   if (parsed.restore_file && !typed.peers.empty() && app.count("--peers") > 0 &&
       app.count("--join") == 0)

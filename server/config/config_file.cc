@@ -119,7 +119,8 @@ class ConfigReader {
   }
 
   [[nodiscard]] std::string ShownRest() const {
-    return is_environment_ ? "the text" : absl::StrCat("\"", EscapeName(rest_.substr(0, 40)), "\"");
+    const bool may_be_secret = is_environment_ || absl::StrContains(rest_, '@');
+    return may_be_secret ? "the text" : absl::StrCat("\"", EscapeName(rest_.substr(0, 40)), "\"");
   }
 
   absl::Status ReadSection(std::vector<FileSetting>* settings) {

@@ -90,6 +90,7 @@ std::string TakeWorkload(const std::string& text, Workload* workload) {
 }
 
 std::string TakeApi(const std::string& list, std::vector<HostPort>* api) {
+  if (list.find('@') != std::string::npos) return "give HOST:PORT without a user name or password";
   api->clear();
   for (const absl::string_view text : absl::StrSplit(list, ',', absl::SkipEmpty())) {
     const absl::StatusOr<HostPort> address = ParseHostPort(text);

@@ -250,10 +250,17 @@ TEST_F(ConfigFile, ErrorsQuoteNoSecret) {
        {"hunter2hunter2hunter2", "hunter2hunter2hunter2=", "hunter2hunter2hunter2==",
         "hunter2/hunter2+hunter2=", "join = me:hunter2@a:7421", "join = https://me:hunter2@a",
         "client-advertise = me:hunter2@a:7420", "peers = 1=me:hunter2@a:7421",
-        "peers = me:hunter2@a:7421", "peers = 1=me:hunter2,hunter2@a:7421"}) {
+        "peers = me:hunter2@a:7421", "peers = 1=me:hunter2,hunter2@a:7421",
+        "peers = '1=a:1' '2=me:hunter2hunter2hunter2hunter2hunter2hunter2@b:1'",
+        "http-hosts = https://me:hunter2@a"}) {
     EXPECT_THAT(ErrorOf(text), StartsWith("lockd: FILE:1: ")) << text;
     EXPECT_THAT(ErrorOf(text), testing::Not(HasSubstr("hunter2")));
   }
+  EXPECT_THAT(ErrorOf("", {"--peers", "1=a:1,", "2=me:hunter2@b:1"}), HasSubstr("2=me:***@b:1"));
+  ::setenv("LOCKD_JOIN", "127.0.0.1:1", 1);
+  const ParsedCommandLine overridden = Parse("node-id = 2\njoin = me:hunter2@a:1");
+  ::unsetenv("LOCKD_JOIN");
+  EXPECT_THAT(overridden.warnings, ElementsAre(HasSubstr("me:***@a:1")));
 }
 
 TEST_F(ConfigFile, SaysWhatIsHardlyMeant) {

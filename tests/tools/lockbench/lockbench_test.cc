@@ -172,6 +172,7 @@ TEST(LockbenchCommandLine, MistakesAreExplainedInOneLine) {
       {{"--threads", "257", "--workload", "cached"}, {"--threads", "1..256"}},
       {{"--workload", "http"}, {"needs --api"}},
       {{"--api", "nowhere"}, {"--api", "nowhere"}},
+      {{"--api", "me:a,b@c:1"}, {"--api", "password"}},
       {{"--api", ","}, {"--api", "empty"}},
       {{"--api", "a:1", "--workload", "session"}, {"--api", "session"}},
       {{"--api", "a:1", "--workload", "contended"}, {"--api", "contended"}},
