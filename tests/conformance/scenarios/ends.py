@@ -145,7 +145,14 @@ class _Trial:
             waiter.cancel()
         else:
             sleep_until(waiter.started + _WAIT)
-        step = self._start_step(lambda: waiter.expect_failed(*(["cancelled"] if is_cancelled else ["timeout", "unavailable"])))
+
+        def end_wait() -> None:
+            waiter.expect_failed(*(["cancelled"] if is_cancelled else ["timeout", "unavailable"]))
+            if (self._cell.connection, self._cell.step) == ("healthy", "killed"):
+                # The call may return before the client's thread sends the withdrawal. An exit waits for that, but SIGKILL cannot.
+                poll(lambda: not self._run.entries(waiter, "queue"), _STALL)
+
+        step = self._start_step(end_wait)
         # If the call has returned during the fault, the cluster grants the lock before it hears of that.
         is_early = bool(waiter.result) and self._cell.connection != "down"
         if is_early:
