@@ -132,7 +132,9 @@ void WaitReport::OnAnswer(const absl::StatusOr<LockRecord>& lock) {
     Ask();
     return;
   }
-  const bool is_held = lock.ok() && lock->held;
+  // The read has its own connection, and can overtake the grant.
+  const auto is_own = [this](const HoldRecord& hold) { return hold.session_id == session_; };
+  const bool is_held = lock.ok() && lock->held && std::ranges::none_of(lock->holders, is_own);
   if (is_held) {
     // The count of waiters includes this request.
     const uint64_t others = std::max<uint64_t>(lock->waiters, 1) - 1;

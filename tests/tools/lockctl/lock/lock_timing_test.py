@@ -1,8 +1,10 @@
 """lockctl lock and elect while time runs out: outages, late clusters, lost sessions and --max-hold."""
 import os
 import signal
+import threading
 import time
 
+from forwarder import Forwarder
 from lockctl_runs import SMALL_LOG, STEADY, LockctlTest, run_side_by_side
 from nodes import Cluster, eventually
 
@@ -24,6 +26,26 @@ class LockTimingTest(LockctlTest):
         by_grace.exits(122)
         by_ttl.exits(122)
         advised.close_input().exits(0)
+
+    def test_a_waiter_whose_grant_is_late_does_not_report_itself_as_the_holder(self) -> None:
+        is_late = threading.Event()
+
+        class LateGrant(Forwarder):
+            def intercept(self, requests, replies):
+                def delayed():
+                    for data in replies:
+                        time.sleep(4 if is_late.is_set() else 0)
+                        is_late.clear()
+                        yield data
+
+                return requests, delayed() if self.accepted == 1 else replies  # Reads have their own connection.
+
+        link, holder = self.enterContext(LateGrant(self.cluster.endpoints)), self.hold("a")
+        waiter = self.start("lock", "a", "--verbose", "--owner=myself", f"--endpoints={link.address}", *STEADY, "--", "true")
+        waiter.expect("waiting for a")
+        is_late.set()
+        holder.close_input().exits(0)
+        self.assertNotIn("myself", waiter.exits(0).err)
 
     def test_wait_and_again_cover_a_cluster_that_starts_late(self) -> None:
         self.cluster.stop(0)
