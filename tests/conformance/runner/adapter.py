@@ -15,7 +15,7 @@ from .verdicts import TIMEOUT, Rule, Violation, poll
 # options for it. "one-cluster" keeps all sessions of a client in one cluster, and "patience" waits before following another.
 OPTIONAL_FEATURES = frozenset({"early-close", "election", "exit", "future", "mutex", "native", "once", "one-cluster", "patience",
                                "term", "term-options"})
-FEATURES = OPTIONAL_FEATURES | {"at-least", "background", "cancel", "grace", "jeopardy", "log", "max-hold",
+FEATURES = OPTIONAL_FEATURES | {"at-least", "background", "cancel", "dialling", "grace", "jeopardy", "log", "max-hold",
                                 "ownership", "pause", "recovery", "reload", "renewal", "tls"}
 
 # Receives the event and the fields after the id, on the adapter's reader thread.
@@ -48,8 +48,9 @@ class Adapter:
             greeting = []
         self.unsupported = frozenset(greeting[1:])
         self.speaks_http = greeting[:1] == ["ready-http"]
-        if self.speaks_http and api_ports.http_proxy:  # The proxy keeps the credentials with which it has started.
-            self.unsupported |= {"reload"}
+        if self.speaks_http and api_ports.http_proxy:
+            # The proxy dials the nodes, with its own timeouts and with the credentials that it had at its start.
+            self.unsupported |= {"dialling", "reload"}
         if self.speaks_http:
             self.unsupported |= {"native"}
             api_ports.enable()

@@ -120,7 +120,7 @@ def redirect_to_other_cluster(run: Run) -> None:
     request.release()
 
 
-@scenario()
+@scenario(needs=["dialling"])
 def endpoints_of_two_clusters(run: Run) -> None:
     """A client refuses a list of endpoints that belong to two clusters."""
     endpoints = run.cluster.endpoints + start_other_cluster(run).endpoints

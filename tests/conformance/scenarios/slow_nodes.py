@@ -9,7 +9,7 @@ _DELAY = 3.0
 _FIRST_MESSAGE, _END_OF_HANDSHAKE = 0, 1
 
 
-@scenario(cluster=TunnelledTlsNode, needs=["tls"])
+@scenario(cluster=TunnelledTlsNode, needs=["tls", "dialling"])
 def late_accept(run: Run) -> None:
     """The node reads each new connection late."""
     proxy = run.proxy()
