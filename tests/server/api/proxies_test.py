@@ -55,6 +55,13 @@ class Nginx(ProxyTest):
         slow = self.start_proxy([self.enterContext(Forwarder(self.cluster.apis, round_trip=0.55)).address for _ in range(3)])
         self.expect_soon(lambda: slow.renew(grant).status, 200)
 
+    def test_acquires_and_releases_succeed_if_every_handshake_takes_over_a_second(self):
+        self.start()
+        routes = [self.enterContext(Forwarder(self.cluster.apis, round_trip=0.55)).address for _ in range(2)]
+        # A second proxy has no open connection to reuse.
+        grant = self.start_proxy(routes).hold(name="billing/1", ttl_ms=600_000)
+        self.expect(self.start_proxy(routes).release(grant), "200")
+
     def test_renewals_avoid_a_dead_node(self):
         self.start(3)
         grant = self.proxied.hold(name="billing/1")
@@ -68,16 +75,43 @@ class UnavailableNode(http.server.BaseHTTPRequestHandler):
         self.send_error(503)
 
 
+class CrashingNode(UnavailableNode):
+    def send_error(self, *_):
+        pass
+
+
 class NginxSecondRound(ProxyTest):
-    def test_a_renewal_moves_on_from_a_slow_node_that_is_unavailable(self):
-        self.start()
-        grant = self.proxied.hold(name="billing/1", ttl_ms=600_000)
+    def start_node(self, handler):
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(self.cluster.folder / "node.crt", self.cluster.folder / "node.key")
-        node = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), UnavailableNode))
+        node = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler))
         node.socket, node.bodies = tls.wrap_socket(node.socket, server_side=True), []
         threading.Thread(target=node.serve_forever, daemon=True).start()
         self.addCleanup(node.shutdown)
+        return node
+
+    def test_an_acquire_or_release_that_has_reached_a_node_is_not_repeated(self):
+        self.start()
+        grant = self.proxied.hold(name="billing/1")
+        node = self.start_node(CrashingNode)
+        crashing = self.start_proxy([f"127.0.0.1:{node.server_port}"] * 2)
+        self.assertEqual((crashing.acquire(name="billing/2").status, len(node.bodies)), (502, 1))
+        self.assertEqual((crashing.release(grant).status, len(node.bodies)), (502, 2))
+
+    def test_a_wait_still_counts_towards_the_limit_and_ends_with_its_caller(self):
+        self.start()
+        self.direct.hold(name="billing/1")
+        slow = self.start_proxy([self.enterContext(Forwarder(self.cluster.apis, round_trip=0.55)).address], requests_max=1)
+        wait = slow.start_wait(name="billing/1")
+        self.expect_soon(lambda: len(self.direct.queue("billing/1")), 1)
+        self.expect(slow.acquire(name="billing/2"), "429 limit", "proxy")
+        wait.hang_up()
+        self.expect_soon(lambda: self.direct.queue("billing/1"), [])
+
+    def test_a_renewal_moves_on_from_a_slow_node_that_is_unavailable(self):
+        self.start()
+        grant = self.proxied.hold(name="billing/1", ttl_ms=600_000)
+        node = self.start_node(UnavailableNode)
         # nginx begins the second round with the last node.
         routes = self.cluster.apis, self.cluster.apis, [f"127.0.0.1:{node.server_port}"]
         slow = self.start_proxy([self.enterContext(Forwarder(route, round_trip=0.55)).address for route in routes])
