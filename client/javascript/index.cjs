@@ -539,9 +539,12 @@ function refuseGenerator(work) {
     "the lock cannot protect a generator, whose code would run after the release; iterate over it inside the function"
   );
 }
+function checkUnicode(what, text2) {
+  check(typeof text2 !== "string" || !new RegExp("\\p{Surrogate}", "u").test(text2), `${what} must be valid Unicode, but has half of a surrogate pair`);
+}
 function escapeName(name) {
   check(typeof name === "string" && name !== "", "a lock name must be a string that is not empty");
-  check(!new RegExp("\\p{Surrogate}", "u").test(name), "a lock name must be valid Unicode, but this one has half of a surrogate pair");
+  checkUnicode("a lock name", name);
   return name.replaceAll("\\", "\\x5c");
 }
 function unescapeText(text2) {
@@ -549,6 +552,7 @@ function unescapeText(text2) {
 }
 function toRequest(names, options) {
   checkOptions(options, LOCK_OPTIONS);
+  checkUnicode("the value", options.value);
   const { mode, permits, of, waitMs = Infinity } = options;
   const claims = [names].flat().map((each) => typeof each === "string" ? { name: each } : each).map((claim) => (claim?.mode ?? claim?.permits ?? claim?.of) === void 0 ? { ...claim, mode, permits, of } : claim);
   for (const claim of claims) checkOptions(claim, ["name", "mode", "permits", "of"]);
@@ -880,6 +884,7 @@ var Client = class {
   /** @type {api.Client["lock"]} */
   async lock(names, options = {}) {
     const request = toRequest(names, options), claims = request.locks;
+    checkUnicode("the owner", this.#owner);
     const shown = claims.map(({ name }) => JSON.stringify(unescapeText(name))).join(", ");
     const own = (guards.getStore() ?? []).flatMap((lock2) => this.#holds.get(lock2) ?? []);
     if (request.wait_ms === -1 && own.some((a) => claims.some((b) => surelyConflict(a, b)))) {

@@ -5,7 +5,7 @@ import {types} from "node:util";
 import {connection} from "./connection.mjs";
 import {call, failure, finish, guard, hold, identify} from "./lockd.mjs";
 import {keyWarner, once, unusedLocks} from "./once.mjs";
-import {HOLD_OPTIONS, check, checkOptions, escapeName, refuseGenerator, toRequest, unescapeText} from "./request.mjs";
+import {HOLD_OPTIONS, check, checkOptions, checkUnicode, escapeName, refuseGenerator, toRequest, unescapeText} from "./request.mjs";
 
 /** @import * as api from "./types.js" */
 
@@ -63,6 +63,7 @@ export class Client {
   /** @type {api.Client["lock"]} */
   async lock(names, options = {}) {
     const request = toRequest(names, options), claims = request.locks;
+    checkUnicode("the owner", this.#owner);
     const shown = claims.map(({name}) => JSON.stringify(unescapeText(name))).join(", ");
     const own = (guards.getStore() ?? []).flatMap((lock) => this.#holds.get(lock) ?? []);
     if (request.wait_ms === -1 && own.some((a) => claims.some((b) => surelyConflict(a, b)))) {

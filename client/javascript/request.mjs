@@ -30,10 +30,15 @@ export function refuseGenerator(work) {
     "the lock cannot protect a generator, whose code would run after the release; iterate over it inside the function");
 }
 
+/** @type {(what: string, text: unknown) => void} */
+export function checkUnicode(what, text) {
+  check(typeof text !== "string" || !/\p{Surrogate}/u.test(text), `${what} must be valid Unicode, but has half of a surrogate pair`);
+}
+
 /** @type {(name: string) => string} */
 export function escapeName(name) {
   check(typeof name === "string" && name !== "", "a lock name must be a string that is not empty");
-  check(!/\p{Surrogate}/u.test(name), "a lock name must be valid Unicode, but this one has half of a surrogate pair");
+  checkUnicode("a lock name", name);
   return name.replaceAll("\\", "\\x5c");
 }
 
@@ -45,6 +50,7 @@ export function unescapeText(text) {
 /** @type {(names: Names, options: LockOptions) => {locks: Claim[], wait_ms: number, [member: string]: unknown}} */
 export function toRequest(names, options) {
   checkOptions(options, LOCK_OPTIONS);
+  checkUnicode("the value", options.value);
   const {mode, permits, of, waitMs = Infinity} = options;
   const claims = [names].flat().map((each) => (typeof each === "string" ? {name: each} : each))
     .map((claim) => ((claim?.mode ?? claim?.permits ?? claim?.of) === undefined ? {...claim, mode, permits, of} : claim));

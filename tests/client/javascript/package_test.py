@@ -25,8 +25,8 @@ class Package(SharedClusterTest):
         urls = ", ".join(f"http://{address}/" for address in (cluster or self.cluster).apis)
         return self.node("--input-type=module", "-e", f"""
             import {{Client}} from "lockd-client"; import assert from "node:assert/strict"; import {{once}} from "node:events";
-            const log = [], name = "{self.name}";
-            const client = new Client({{endpoints: "{urls}", ttlMs: 60_000, timeoutMs: 60_000, log: (line) => log.push(line)}});
+            const log = [], name = "{self.name}", urls = "{urls}";
+            const client = new Client({{endpoints: urls, ttlMs: 60_000, timeoutMs: 60_000, log: (line) => log.push(line)}});
             {program}""")
 
     def guide(self):
@@ -87,11 +87,14 @@ class Package(SharedClusterTest):
             await assert.rejects(client.lock([name, odd], {waitMs: 0}), {message: /^lock ".*", ".*é.*" is busy/});
             await assert.rejects(client.lock(odd, {waitMs: 0}), {code: "busy", message: /^lock ".*" is busy: .*delayed.*lockctl explain$/});""")
 
-    def test_a_name_that_was_cut_inside_a_character_is_invalid(self):
+    def test_text_that_was_cut_inside_a_character_is_invalid(self):
         self.run_program("""
-            const whole = name + String.fromCodePoint(0x1f512);
-            for (const method of ["get", "leader", "tryLock"]) await assert.rejects(client[method](whole.slice(0, -1)), {code: "invalid"});
-            assert.equal((await client.withLock(whole, () => client.get(whole))).status, "held");""")
+            const whole = name + String.fromCodePoint(0x1f512), cut = whole.slice(0, -1);
+            const invalid = (what) => ({code: "invalid", message: new RegExp(`${what} must be valid Unicode`)});
+            for (const method of ["get", "leader", "tryLock"]) await assert.rejects(client[method](cut), invalid("name"));
+            await assert.rejects(client.tryLock(name, {value: cut}), invalid("value"));
+            await assert.rejects(new Client({endpoints: urls, owner: cut}).tryLock(name), invalid("owner"));
+            assert.equal((await client.withLock(whole, () => client.get(whole), {value: whole})).holders[0].value, whole);""")
 
     def test_an_outage_is_described_in_words_with_one_address(self):
         cluster = Cluster(self, 3)
