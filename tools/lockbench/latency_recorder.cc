@@ -6,6 +6,13 @@
 
 namespace lockd::lockbench {
 
+void LatencyRecorder::Add(const LatencyRecorder& other) {
+  for (size_t us = 0; us < kCounters; ++us) counts_[us] += other.counts_[us];
+  long_us_.insert(long_us_.end(), other.long_us_.begin(), other.long_us_.end());
+  long_count_ += other.long_count_;
+  count_ += other.count_;
+}
+
 // Only as far as there are samples: a timeline clears its recorder while the load runs.
 void LatencyRecorder::Clear() {
   uint64_t left = count_ - std::exchange(long_count_, 0);

@@ -42,6 +42,7 @@ class LatencyRecorder {
       long_count_ += count;
     }
   }
+  void Add(const LatencyRecorder& other);
   void Clear();
 
   [[nodiscard]] uint64_t count() const { return count_; }

@@ -104,8 +104,8 @@ std::vector<std::string> FailedChecks(const Arguments& arguments, const Measurem
   };
   const uint64_t other_errors = measurement.errors - measurement.lost_locks;
   const bool is_idle = arguments.workload == Workload::kIdle;
-  const int64_t p99_us = std::max(measurement.acquire.p99_us,
-                                  measurement.snapshot ? measurement.snapshot->acquire.p99_us : 0);
+  const int64_t p99_us =
+      measurement.snapshot ? measurement.snapshot->run_p99_us : measurement.acquire.p99_us;
   fail_if(arguments.rate > 0 && LimitOfRate(arguments, measurement) != Limit::kNone,
           "the rate was not kept");
   fail_if(measurement.lost_locks > 0, measurement.lost_locks, " locks were lost");

@@ -16,6 +16,7 @@
 #include "tools/lockbench/command_line.h"
 #include "tools/lockbench/descriptors.h"
 #include "tools/lockbench/latency_recorder.h"
+#include "tools/lockbench/measure/meter.h"
 #include "tools/lockbench/report.h"
 #include "tools/lockbench/server_cost.h"
 #include "tools/lockbench/verdict.h"
@@ -553,6 +554,28 @@ TEST(LockbenchVerdict, AP99NeedsAHundredGrants) {
   EXPECT_THAT(report(Parsed({"--rate", "9", "--check"})), HasSubstr("the check passed"));
 }
 
+TEST(LockbenchVerdict, AcquiresDuringASnapshotCountLikeAllOthers) {
+  const Arguments arguments = Parsed({"--snapshot", "--max-p99", "50ms"});
+  const auto failures = [&arguments](int slow, Meter::Duration latency) {
+    Meter meter(arguments);
+    meter.Begin({});
+    for (int i = 0; i < 1'000; ++i) {
+      meter.set_is_in_snapshot(i < 20);
+      meter.Granted({}, i < slow ? latency : std::chrono::milliseconds(1), LockMode::kExclusive);
+      meter.Released({}, {});
+    }
+    Measurement run;
+    run.snapshot.emplace();
+    meter.Summarize(&run);
+    return FailedChecks(arguments, run);
+  };
+  for (const std::chrono::milliseconds latency :
+       {std::chrono::milliseconds(51), std::chrono::milliseconds(2'000)}) {
+    EXPECT_THAT(failures(10, latency), ElementsAre());
+    EXPECT_THAT(failures(11, latency), ElementsAre("the p99 of acquires is above 50ms"));
+  }
+}
+
 TEST(LockbenchVerdict, EachFailureFailsTheCheck) {
   const Arguments arguments = Parsed({"--rate", "100", "--max-p99", "50ms"});
   Measurement healthy = RunOf(arguments, 0);
@@ -565,8 +588,6 @@ TEST(LockbenchVerdict, EachFailureFailsTheCheck) {
       {[](Measurement& run) { run.lost_sessions = 4; }, "4 sessions were lost with a TTL of 10s"},
       {[](Measurement& run) { run.release.count = 0; }, "no cycle completed"},
       {[](Measurement& run) { ++run.acquire.p99_us; }, "the p99 of acquires is above 50ms"},
-      {[](Measurement& run) { run.snapshot.emplace().acquire.p99_us = 60'000; },
-       "the p99 of acquires is above 50ms"},
       {[](Measurement& run) { run.final_read = absl::UnavailableError(""); },
        "the cluster was unavailable at the end"},
       {[](Measurement& run) { run.was_interrupted = true; }, "the run was interrupted"}};

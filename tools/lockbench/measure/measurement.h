@@ -24,6 +24,7 @@ struct SnapshotMeasurement {
   // The operations that completed during the snapshot.
   LatencySummary acquire;
   LatencySummary release;
+  int64_t run_p99_us = 0;  // of all acquires of the run, including these
 };
 
 // The acquires that were due, but not granted, at the end of the measurement.

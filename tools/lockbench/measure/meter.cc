@@ -123,6 +123,9 @@ void Meter::Summarize(Measurement* measurement) const {
   if (measurement->snapshot.has_value()) {
     measurement->snapshot->acquire = snapshot_.acquire.Summarize();
     measurement->snapshot->release = snapshot_.release.Summarize();
+    LatencyRecorder all = usual_.acquire;
+    all.Add(snapshot_.acquire);
+    measurement->snapshot->run_p99_us = all.Summarize().p99_us;
   }
   measurement->start_delay = summary(start_delay_);
   measurement->hand_over = summary(hand_over_);
