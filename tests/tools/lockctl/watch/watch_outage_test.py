@@ -1,4 +1,5 @@
 """Tests for lockctl watch and lockctl observe while the cluster is unavailable."""
+import itertools
 import subprocess
 import unittest
 
@@ -9,14 +10,22 @@ class WatchOutageTest(unittest.TestCase):
     def setUp(self) -> None:
         self.cluster = Cluster(self, 1)
 
-    def follow(self, *words: str) -> None:
-        """Starts lockctl, and returns once it waits for events."""
-        command = [str(BIN / "lockctl"), *words, "--timeout=3s", f"--endpoints={self.cluster.endpoints[0]}"]
+    def follow(self, *words: str) -> int:
+        """Starts lockctl, and returns the node at which it waits for events."""
+        command = [str(BIN / "lockctl"), *words, "--timeout=3s", f"--endpoints={','.join(self.cluster.endpoints)}"]
         with open(self.cluster.folder / "stdout", "wb") as stdout, open(self.cluster.folder / "stderr", "wb") as stderr:
             self.lockctl = subprocess.Popen(command, stdout=stdout, stderr=stderr)
         self.addCleanup(self.lockctl.wait)
         self.addCleanup(self.lockctl.kill)
-        self.assertTrue(eventually(lambda: self.cluster.metric(0, "watches") == 1), self.read("stderr"))
+        nodes = itertools.cycle(range(len(self.cluster.endpoints)))
+        asked = []
+
+        def has_watch() -> bool:
+            asked.append(next(nodes))
+            return self.cluster.metric(asked[-1], "watches") == 1
+
+        self.assertTrue(eventually(has_watch), self.read("stderr"))
+        return asked[-1]
 
     def read(self, stream: str) -> str:
         return (self.cluster.folder / stream).read_text()
@@ -50,6 +59,17 @@ class WatchOutageTest(unittest.TestCase):
         self.cluster.start(0)
         self.cluster.ask("lock", "x", "--owner=returned", "--", "true")
         self.expect("stdout", "returned")
+
+    def test_a_watch_whose_own_node_is_left_behind_reports_the_other_cluster(self) -> None:
+        other, self.cluster = self.cluster, Cluster(self, 3)
+        other.stop(0)
+        rest = {0, 1, 2} - {self.follow("watch")}
+        follower = min(rest - {self.cluster.leader()})
+        self.cluster.stop(follower)
+        other.start(0, f"--client-listen={self.cluster.endpoints[follower]}")
+        self.cluster.stop(min(rest - {follower}))
+        # lockctl may then exit, because its endpoints belong to two clusters.
+        self.assertTrue(eventually(lambda: "start a new one after a restore" in self.read("stderr")), self.read("stderr"))
 
 
 unittest.main()
