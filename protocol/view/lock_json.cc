@@ -82,6 +82,8 @@ uint64_t PermitsListed(const LockRecord& lock) {
 
 const char* StatusOf(const LockRecord& lock) {
   if (!lock.held) return "free";
+  if (lock.is_delayed) return "delayed";
+  // An older node reports only the states of the holds.
   const bool is_delayed = !lock.holders.empty() && lock.holds == lock.holders.size() &&
                           std::all_of(lock.holders.begin(), lock.holders.end(),
                                       [](const auto& h) { return h.is_closed || h.is_restored; });

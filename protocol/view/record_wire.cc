@@ -183,6 +183,7 @@ LockRecord ToRecord(const client::pb::LockRecord& lock, const client::pb::Stamp&
   record.holders = HoldersOf(lock);
   record.holds = std::max<uint64_t>(lock.hold_count(), record.holders.size());
   record.previous = FromWire(lock.previous());
+  record.is_delayed = lock.is_delayed();
   return record;
 }
 

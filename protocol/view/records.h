@@ -95,6 +95,9 @@ struct LockRecord {
   // the last 25,000 events of all locks, and at the last 20 ends that were no release.
   std::vector<EndRecord> last_ends{};
   uint64_t last_ends_after_index = 0;
+  // Whether all holds have ended, but a delay or a restore still blocks the name. `held` is then
+  // true too. Nodes before 0.7.0 do not report it.
+  bool is_delayed = false;
 };
 
 enum class LockEventKind : uint8_t {

@@ -583,6 +583,7 @@ struct HoldView {
 struct LockView : HoldView {
   std::string name;
   bool held = false;
+  bool is_delayed = false;                // All holds are closed or restored. Not set by ListHolds.
   std::vector<HoldView> others;           // the next ones, at most kHoldsShownMax with the first
   uint64_t holds = 0;                     // all of them
   uint64_t waiters = 0;                   // At a free lock, they are absent or deferred.

@@ -377,10 +377,10 @@ std::string Describe(const Event& event) {
 }
 
 std::string Describe(const LockView& lock) {
-  std::string text =
-      StrCat(EscapeName(lock.name), lock.held ? " taken" : " free", ", holds ", lock.holds,
-             " waiters ", lock.waiters, " after ", ToString(lock.previous), ": ",
-             Text(static_cast<const HoldView&>(lock)));
+  std::string text = StrCat(EscapeName(lock.name), lock.held ? " taken" : " free",
+                            lock.is_delayed ? " and delayed" : "", ", holds ", lock.holds,
+                            " waiters ", lock.waiters, " after ", ToString(lock.previous), ": ",
+                            Text(static_cast<const HoldView&>(lock)));
   for (const HoldView& other : lock.others) StrAppend(&text, "; ", Text(other));
   return text;
 }

@@ -63,6 +63,8 @@ LockView NaiveLockDatabase::GetLock(const std::string& name) const {
   static_cast<HoldView&>(view) = holds.begin()->second;
   view.held = true;
   view.holds = holds.size();
+  view.is_delayed = std::ranges::all_of(
+      holds, [](const auto& hold) { return hold.second.state == HoldState::kClosed; });
   for (auto it = std::next(holds.begin());
        it != holds.end() && view.others.size() + 1 < kHoldsShownMax; ++it) {
     view.others.push_back(it->second);

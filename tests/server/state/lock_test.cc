@@ -131,6 +131,37 @@ TEST(Lock, ListingPagesThroughAllHeldLocksWithThePrefix) {
   EXPECT_EQ(names.size(), 100u);
 }
 
+TEST(Lock, IsListedAsDelayedOnlyIfAllItsHoldsAre) {
+  Driver d;
+  d.Do(SetFeatureLevel{kFeatureLevelMax});
+  Client client = d.Open();
+  HoldExtras periodic;
+  periodic.at_least_ms = 30'000;
+  const auto share = [&] {
+    const Acquire acquire{client.NextHead(), "a", {0, kShared, periodic}, 0};
+    return Driver::AcquireOf(d.Do(acquire)).grant.token;
+  };
+  size_t scan_budget = 0;
+  const auto is_delayed = [&] {
+    std::vector<LockView> locks;
+    scan_budget = 1'000;
+    d.db().ListLocks("", 0, 1, &locks, nullptr, &scan_budget);
+    EXPECT_EQ(locks.at(0).is_delayed, d.db().GetLock("a").is_delayed);
+    return locks.at(0).is_delayed;
+  };
+  const std::vector<FencingToken> tokens = {share(), share(), share()};
+  for (const size_t place : {0u, 2u, 1u}) {
+    EXPECT_FALSE(is_delayed());
+    d.Release(client, "a", tokens[place]);
+  }
+  EXPECT_TRUE(is_delayed());
+  EXPECT_EQ(scan_budget, 1'000 - tokens.size());
+
+  for (size_t i = 0; i < 2 * kHoldsShownMax; ++i) d.Release(client, "a", share());
+  is_delayed();
+  EXPECT_EQ(scan_budget, 1'000 - 1 - kHoldsShownMax) << "the work for one lock is bounded";
+}
+
 // ---- Queues
 
 // L-06: order by something else than arrival. The session that was opened first asks last.

@@ -38,6 +38,13 @@ std::vector<std::string> HeldNames(const LockDatabase& database) {
   return names;
 }
 
+// A restored hold counts as delayed, and so does the closed hold that it can leave.
+void ExpectAllDelayed(const LockDatabase& database) {
+  std::vector<LockView> locks;
+  ASSERT_EQ(database.ListLocks("", 0, 1'000, &locks), 0u);
+  for (const LockView& lock : locks) EXPECT_EQ(lock.is_delayed, lock.held) << lock.name;
+}
+
 TEST(RefoundingRandom, KeepsWhatIsHeldAndFreesItInTime) {
   uint64_t locks_seen = 0;
   for (uint64_t seed = 1; seed <= 300; ++seed) {
@@ -80,6 +87,7 @@ TEST(RefoundingRandom, KeepsWhatIsHeldAndFreesItInTime) {
     oracle.Apply(now, &founding);
     // Step by step the same, up to the end of the lock-delay and beyond.
     for (ClusterTime step = now; next.NextDeadline() != kNeverCluster;) {
+      ExpectAllDelayed(next);
       step = std::max(step, next.NextDeadline());
       const ApplyResult result = next.Apply(step, "");
       ASSERT_EQ(result.events, oracle.Apply(step, nullptr).events);

@@ -24,6 +24,7 @@ std::string OwnersOf(const LockRecord& lock, const cli::Screen& screen) {
 }
 
 std::string ListedStatus(const LockRecord& lock) {
+  if (lock.is_delayed) return "delayed";
   const HoldRecord first = FirstHold(lock);
   const std::string state = StateOf(first);
   if (state != "held") return lock.holds > 1 ? absl::StrCat("oldest ", state) : state;

@@ -165,6 +165,7 @@ void FillOldFields(const state::LockView& view, pb::LockRecord* record) {
   record->set_mode(pb::LOCK_MODE_EXCLUSIVE);
   record->set_session_id(view.session.value());
   record->set_hold_count(view.holds);
+  record->set_is_delayed(view.is_delayed);
 }
 
 // Adds the record of this hold if it fits into `*bytes_left`.
