@@ -14,5 +14,6 @@ endif()
 lockd_test(long_time_test LABEL sim EXTRA OPTIMIZE SOURCES long_time_test.cc long_time_world.cc DEPS lockd_sim
   SLOW "*.Slow*" TIMEOUT 600)
 
-lockd_test(sim_test LABEL sim EXTRA SOURCES client_checks_test.cc disk_shadow_test.cc log_checker_test.cc sim_test.cc DEPS lockd_sim
+lockd_test(sim_test LABEL sim EXTRA SOURCES client_checks_test.cc disk_shadow_test.cc log_checker_test.cc sim_network_test.cc sim_test.cc
+  DEPS lockd_sim
   SLOW "*.Slow*" TIMEOUT 600)

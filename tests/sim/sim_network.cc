@@ -263,7 +263,7 @@ void SimNetwork::SendFrame(LinkId id, Link& link, int to, std::string frame) {
       const Time again = arrival + static_cast<Time>(random_.Between(0, 100)) * kMillis;
       scheduler_->At(again, [this, id, to, frame]() mutable { Arrive(id, to, std::move(frame)); });
     }
-    Replay(id, from, side.host, to, frame);
+    if (!link.is_forgotten) Replay(id, from, side.host, to, frame);
     MaybeCorrupt(&frame);
   }
   scheduler_->At(arrival, [this, id, to, frame = std::move(frame)]() mutable {
@@ -289,6 +289,9 @@ void SimNetwork::ForgetFramesOf(HostId host) {
   std::erase_if(old_frames_, [host](const auto& path) {
     return path.first.first == host || path.first.second == host;
   });
+  for (auto& [id, link] : links_) {
+    link.is_forgotten |= link.sides[0].host == host || link.sides[1].host == host;
+  }
 }
 
 void SimNetwork::Arrive(LinkId id, int to, std::string bytes) {

@@ -102,7 +102,8 @@ class SimNetwork {
     return !balancer_of_.empty() && balancer_of_.begin()->second == host;
   }
 
-  // Frames from and to this host do not come again.
+  // Frames from and to this host do not come again. That includes later frames on its current
+  // links, because a peer may not have noticed that they are broken.
   void ForgetFramesOf(HostId host);
 
   // -- faults --
@@ -159,8 +160,9 @@ class SimNetwork {
     bool is_peer = false;
     bool uses_client_port = false;
     bool is_established = false;
-    bool is_dead = false;  // half open
-    bool is_mute = false;  // the same, and no healing of the network mends or ends it
+    bool is_dead = false;       // half open
+    bool is_mute = false;       // the same, and no healing of the network mends or ends it
+    bool is_forgotten = false;  // see ForgetFramesOf
   };
 
   [[nodiscard]] Path& PathOf(HostId from, HostId to) {
