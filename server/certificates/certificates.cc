@@ -79,7 +79,12 @@ absl::Status CheckHost(const std::string& host) {
 
 absl::Status CheckOptions(const CertificatesOptions& options) {
   absl::Status status;
-  for (const std::string& host : options.hosts) status.Update(CheckHost(host));
+  for (const std::string& host : options.hosts) {
+    // A password can contain commas, so this error replaces those of earlier entries.
+    if (absl::StrContains(host, '@'))
+      return absl::InvalidArgumentError("--hosts: give hosts without a user name or password");
+    status.Update(CheckHost(host));
+  }
   for (const std::string& name : options.clients) status.Update(CheckClientName("--clients", name));
   for (const std::string& name : options.revoke) {
     if (name != "node") status.Update(CheckClientName("--revoke", name));

@@ -90,6 +90,8 @@ absl::Status CompleteOverride(const std::string& path, Config& config) {
 }
 
 absl::Status CompleteHttpHosts(const std::string& typed, Config& config) {
+  if (typed.find('@') != std::string::npos)
+    return Invalid("--http-hosts", "write host names without a user name or password");
   for (const absl::string_view part : absl::StrSplit(typed, ',', absl::SkipWhitespace())) {
     const absl::string_view name = absl::StripAsciiWhitespace(part);
     const bool is_name = std::all_of(name.begin(), name.end(), [](unsigned char c) {

@@ -72,6 +72,8 @@ TEST_F(Certificates, AddsWhatIsMissingAndChangesNothingElse) {
 TEST_F(Certificates, SaysWhatItCannotDo) {
   EXPECT_THAT(Write({}, {"../x"}), HasSubstr("is not a valid client name"));
   EXPECT_THAT(Write({"a:b c"}, {}), HasSubstr("not a host name"));
+  EXPECT_THAT(Write({"me:hunter2", "hunter2@a"}, {}),
+              testing::AllOf(HasSubstr("password"), testing::Not(HasSubstr("hunter2"))));
   for (const char* const host : {"node-a:7420", "10.0.0.1:7420", ".lockd.svc", "a..b"}) {
     EXPECT_THAT(Write({host}, {}), HasSubstr("not a host name")) << host;
   }

@@ -252,7 +252,8 @@ TEST_F(ConfigFile, ErrorsQuoteNoSecret) {
         "client-advertise = me:hunter2@a:7420", "peers = 1=me:hunter2@a:7421",
         "peers = me:hunter2@a:7421", "peers = 1=me:hunter2,hunter2@a:7421",
         "peers = '1=a:1' '2=me:hunter2hunter2hunter2hunter2hunter2hunter2@b:1'",
-        "http-hosts = https://me:hunter2@a"}) {
+        "http-hosts = https://me:hunter2@a", "http-hosts = me:hunter2,x@a",
+        "http-hosts = me:hunter2 x@a"}) {
     EXPECT_THAT(ErrorOf(text), StartsWith("lockd: FILE:1: ")) << text;
     EXPECT_THAT(ErrorOf(text), testing::Not(HasSubstr("hunter2")));
   }
