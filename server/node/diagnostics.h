@@ -73,7 +73,7 @@ struct Diagnostics {
   std::vector<pb::LockEvent> last_lost;  // holds that ended without a release, oldest first
   std::vector<PrefixMetrics> prefixes{};
   std::vector<LongHold> longest_holds{};  // oldest first
-  uint64_t delayed_locks = 0;             // whose oldest hold was delayed at the last scan
+  uint64_t delayed_locks = 0;             // closed and restored holds at the last scan
   JobReport jobs{};
 };
 

@@ -29,22 +29,15 @@ concept Applies = requires(Part& part, const C& command) {
   part.Apply(command);
 };
 
-bool IsRestored(const Tables& tables, const HoldRecord& hold) {
-  if (hold.session_slot == kNoRecord) return false;
-  const Session& session = tables.sessions[hold.session_slot];
-  return session.ended && session.end_reason == SessionEndReason::kRefounded;
-}
-
-// Returns true if all holds of a held lock are closed or restored. Starts at the newest, because
-// the holds before a restored one have all ended. Gives up after kHoldsShownMax closed holds, and
-// subtracts those that it has passed from `scan_budget`, which may be null.
-bool IsDelayed(const Tables& tables, const LockRecord& lock, size_t* scan_budget) {
-  HoldSlot id = lock.first_hold;
+// Returns true if all holds of a held lock are closed or restored. The newest hold that is not
+// closed decides, because those before a restored one have all ended. The search gives up after
+// kHoldsShownMax closed holds, and subtracts them from `scan_budget`, which may be null.
+bool IsDelayed(const Tables& tables, LockSlot lock, size_t* scan_budget) {
+  if (tables.locks.IsClosed(lock)) return true;
+  HoldSlot id = tables.locks[lock].first_hold;
   for (size_t passed = 0; passed < kHoldsShownMax; ++passed) {
     id = tables.locks.hold(id).previous;
-    const HoldRecord& hold = tables.locks.hold(id);
-    if (hold.state() != HoldState::kClosed) return IsRestored(tables, hold);
-    if (id == lock.first_hold) return true;
+    if (!tables.locks.hold(id).is_closed()) return tables.IsRestored(tables.locks.hold(id));
     if (scan_budget != nullptr && *scan_budget > 0) --*scan_budget;
   }
   return false;
@@ -64,7 +57,7 @@ HoldView ViewOf(const Tables& tables, const HoldRecord& hold) {
   if (slot != kNoRecord) view.owner_id = tables.sessions[slot].owner_id;
   if (hold.session_slot != kNoRecord) {
     end = tables.sessions[hold.session_slot].effective_deadline();
-    view.is_restored = IsRestored(tables, hold);
+    view.is_restored = tables.IsRestored(hold);
     // The last of several names has the maximum.
     const HoldSlot whole = tables.sessions.FindHold(hold.session_slot, hold.acquire);
     if (whole != kNoRecord) {
@@ -294,7 +287,7 @@ LockView LockDatabase::GetLock(absl::string_view name, size_t holds_max) const {
   }
   const HoldRecord& first = tables_.locks.hold(tables_.locks[lock].first_hold);
   LockView view = LockViewOf(tables_, first);
-  view.is_delayed = IsDelayed(tables_, tables_.locks[lock], /*scan_budget=*/nullptr);
+  view.is_delayed = IsDelayed(tables_, lock, /*scan_budget=*/nullptr);
   view.value = first.spec.more->value;
   for (HoldSlot id = first.next; id != kNoRecord && view.others.size() + 1 < holds_max;
        id = tables_.locks.hold(id).next) {
@@ -323,7 +316,7 @@ uint64_t LockDatabase::ListLocks(absl::string_view prefix, uint64_t cursor, size
     locks->push_back(record.first_hold == kNoRecord
                          ? FreeLockView(tables_, record.name.view(), record.waiter_count)
                          : LockViewOf(tables_, tables_.locks.hold(record.first_hold)));
-    locks->back().is_delayed = locks->back().held && IsDelayed(tables_, record, scan_budget);
+    locks->back().is_delayed = locks->back().held && IsDelayed(tables_, lock, scan_budget);
     ++count;
   }
   return cursor < slab.end_index() ? cursor : 0;

@@ -70,7 +70,8 @@ def lock_info(record: Any, name: bytes) -> LockInfo:
                getattr(hold, "permits", 0), getattr(hold, "value", b""),
                datetime.fromtimestamp(hold.timestamp / 1000, timezone.utc), getattr(hold, "of", 0))
         for hold in live if hold.token)  # A hold without a token is a reservation for a request with several names.
-    status = "held" if live else "delayed" if holds else "free"
+    may_omit_holders = record.hold_count > len(holds) and not record.is_delayed
+    status = "held" if live or may_omit_holders else "delayed" if holds else "free"
     return LockInfo(decode(name), status, holders, record.waiters, hold_end(record.previous))
 
 

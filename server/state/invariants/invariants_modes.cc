@@ -52,6 +52,7 @@ std::string ModesCounted(const LockDatabase& db) {
     for (HoldSlot hold = lock.first_hold; hold != kNoRecord; hold = db.locks().hold(hold).next) {
       const HoldSpec& spec = db.locks().hold(hold).spec;
       ++counts.holds[static_cast<size_t>(spec.mode)];
+      if (db.locks().hold(hold).is_closed()) ++counts.closed_holds;
       counts.permits += spec.more->permits;
       is_exclusive = is_exclusive && spec.mode == LockMode::kExclusive;
     }
@@ -72,6 +73,7 @@ std::string ModesCounted(const LockDatabase& db) {
     }
     const ModeCounts& known = db.locks().mode_slab()[lock.modes];
     const bool is_exact = known.holds == counts.holds && known.permits == counts.permits &&
+                          known.closed_holds == counts.closed_holds &&
                           known.first_waiter == counts.first_waiter &&
                           known.absent_waiters == counts.absent_waiters;
     return is_exact ? std::string() : NameOf(lock) + " is counted wrongly";

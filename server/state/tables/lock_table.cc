@@ -122,6 +122,7 @@ ModeCounts& LockTable::ModesOf(LockSlot lock) {
     if (record.first_hold != kNoRecord) {
       const HoldRecord& hold = holds_[record.first_hold];
       modes.holds[exclusive] = 1;
+      modes.closed_holds = hold.is_closed() ? 1 : 0;
       if (hold.state() != HoldState::kReserved) modes.first_granted = record.first_hold;
       holds_by_token_.Insert({hold.token.value(), lock}, record.first_hold);
     }
@@ -237,6 +238,12 @@ uint64_t LockTable::HoldsOf(LockSlot lock) const {
   return std::accumulate(holds.begin(), holds.end(), uint64_t{0});
 }
 
+bool LockTable::IsClosed(LockSlot lock) const {
+  const LockRecord& record = locks_[lock];
+  if (record.modes == kNoRecord) return holds_[record.first_hold].is_closed();
+  return modes_[record.modes].closed_holds == HoldsOf(lock);
+}
+
 FencingToken LockTable::FloorOf(LockSlot lock) const {
   const LockRecord& record = locks_[lock];
   const HoldSlot first =
@@ -264,6 +271,7 @@ HoldSlot LockTable::AddHold(LockSlot lock, const HoldRecord& hold) {
   if (record.modes != kNoRecord || hold.spec.mode != LockMode::kExclusive) {
     ModeCounts& modes = ModesOf(lock);
     ++modes.holds[static_cast<size_t>(hold.spec.mode)];
+    if (hold.is_closed()) ++modes.closed_holds;
     modes.permits += hold.spec.more->permits;
   }
   if (hold.spec.more) {
@@ -296,6 +304,7 @@ void LockTable::RemoveHold(HoldSlot hold) {
   if (record.modes != kNoRecord) {
     ModeCounts& modes = modes_[record.modes];
     --modes.holds[static_cast<size_t>(gone.spec.mode)];
+    if (gone.is_closed()) --modes.closed_holds;
     modes.permits -= gone.spec.more->permits;
     holds_by_token_.Erase({gone.token.value(), gone.lock});
     // What is only reserved never becomes a hold in its place: this goes forward only.
@@ -322,6 +331,10 @@ void LockTable::ChangeHold(HoldSlot hold, HoldExtras extras) {
   bulk_ = bulk_ - BulkOf(record) + bulk;
   AddYoungBulk(bulk);
   MakeHoldYoung(hold);
+  if (const ModeCountsSlot modes = locks_[record.lock].modes; modes != kNoRecord) {
+    if (record.is_closed()) --modes_[modes].closed_holds;
+    if (extras.state == HoldState::kClosed) ++modes_[modes].closed_holds;
+  }
   value_bytes_ -= record.spec.more->value.size();
   record.spec.more.Set(std::move(extras));
   value_bytes_ += record.spec.more->value.size();

@@ -83,6 +83,7 @@ struct HoldRecord {
   HoldSlot next_part = kNoRecord;              // of a hold of several names, or of what is reserved
 
   [[nodiscard]] HoldState state() const { return spec.more ? spec.more->state : HoldState::kHeld; }
+  [[nodiscard]] bool is_closed() const { return state() == HoldState::kClosed; }
   [[nodiscard]] bool is_part() const { return spec.more && spec.more->is_part; }
   [[nodiscard]] bool is_revoked() const { return spec.more && !spec.more->revoked_until.is_zero(); }
   // Its owner wants to know when it is in somebody's way, which it has not been yet.
@@ -130,6 +131,7 @@ struct ModeCounts {
   std::array<uint32_t, kLockModeEnd> holds{};
   std::array<WaiterSlot, kLockModeEnd> first_waiter;  // that is present
   std::array<uint32_t, kLockModeEnd> absent_waiters{};
+  uint32_t closed_holds = 0;           // included in `holds`
   uint64_t permits = 0;                // held
   HoldSlot first_granted = kNoRecord;  // the oldest hold that is not only reserved
   // The hold that waits for another mode, and the request for it. Both or none.
@@ -219,6 +221,8 @@ class LockTable {
     return waits ? modes_[modes].conversion : kNoRecord;
   }
   [[nodiscard]] uint64_t HoldsOf(LockSlot lock) const;
+  // Returns true if all holds of a held lock are closed.
+  [[nodiscard]] bool IsClosed(LockSlot lock) const;
   // The smallest first token of its holds, reserved ones aside.
   [[nodiscard]] FencingToken FloorOf(LockSlot lock) const;
 

@@ -23,6 +23,12 @@ HoldSlot Tables::WholeOf(HoldSlot hold) const {
   return sessions.FindHold(record.session_slot, record.acquire);
 }
 
+bool Tables::IsRestored(const HoldRecord& hold) const {
+  if (hold.session_slot == kNoRecord) return false;
+  const Session& session = sessions[hold.session_slot];
+  return session.ended && session.end_reason == SessionEndReason::kRefounded;
+}
+
 uint64_t Tables::NamesOf(AcquireRef ref) const {
   uint64_t names = 0;
   HoldSlot part = ref.is_waiting() ? locks.waiter(ref.waiter()).reserved : ref.hold();

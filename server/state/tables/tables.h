@@ -45,6 +45,8 @@ struct Tables {
   // Returns the record that represents the whole of a multi-name hold, given any of its records.
   // The hold must not be a reservation.
   [[nodiscard]] HoldSlot WholeOf(HoldSlot hold) const;
+  // Returns true if a restore has ended the hold's session.
+  [[nodiscard]] bool IsRestored(const HoldRecord& hold) const;
 
   // Returns how the last exclusive hold of `name` ended.
   [[nodiscard]] HoldEnds::Known LastEndOf(absl::string_view name) const {

@@ -57,6 +57,16 @@ class FeaturesTest(WithClients):
         self.assertEqual([(each.status, each.holders) for each in self.client.list("daily")], [("delayed", ())])
         self.assertRaises(lockd.TimedOut, self.rival.lock, "daily", wait=0)
 
+    def test_the_status_covers_holds_that_the_reply_omits(self) -> None:
+        def statuses():
+            return [self.rival.get("rate").status, *(each.status for each in self.rival.list("rate"))]
+
+        for _ in range(101):
+            self.client.lock("rate", shared=True, at_least=600).release()
+        self.assertEqual(statuses(), ["delayed"] * 2)
+        with self.client.lock("rate", shared=True):
+            self.assertEqual(statuses(), ["held"] * 2)
+
     def test_a_try_of_a_delayed_name_blames_no_holder(self) -> None:
         self.client.lock("delayed", at_least=60).release()
         with self.assertRaisesRegex(lockd.TimedOut, "'delayed' is held or delayed.*lockctl explain"):

@@ -155,11 +155,13 @@ TEST(Lock, IsListedAsDelayedOnlyIfAllItsHoldsAre) {
     d.Release(client, "a", tokens[place]);
   }
   EXPECT_TRUE(is_delayed());
-  EXPECT_EQ(scan_budget, 1'000 - tokens.size());
 
+  const FencingToken buried = share();
   for (size_t i = 0; i < 2 * kHoldsShownMax; ++i) d.Release(client, "a", share());
-  is_delayed();
+  EXPECT_FALSE(is_delayed());
   EXPECT_EQ(scan_budget, 1'000 - 1 - kHoldsShownMax) << "the work for one lock is bounded";
+  d.Release(client, "a", buried);
+  EXPECT_TRUE(is_delayed());
 }
 
 // ---- Queues

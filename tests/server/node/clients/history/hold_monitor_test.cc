@@ -185,5 +185,22 @@ TEST_F(MonitoredHolds, LongMarkersShortenAStep) {
   EXPECT_EQ(Jobs().readable.size(), 32U);
 }
 
+// The web UI subtracts this count from that of all holds.
+TEST_F(MonitoredHolds, EachClosedOrRestoredHoldCountsAsDelayed) {
+  state::HoldExtras extras;
+  extras.at_least_ms = 5'000;
+  for (int i = 0; i < 3; ++i) {
+    const state::Acquire acquire{a_.NextHead(), "rate", {0, LockMode::kShared, extras}, 0};
+    d_.Release(a_, "rate", state::Driver::AcquireOf(d_.Do(acquire)).grant.token);
+  }
+  d_.Lock(a_, "held");
+  Pass();
+  EXPECT_EQ(Report().delayed_locks, 3u);
+  d_.db().PrepareRefounding();
+  Pass();
+  EXPECT_EQ(Report().delayed_locks, 4u);
+  EXPECT_EQ(d_.db().lock_count(), 4u);
+}
+
 }  // namespace
 }  // namespace lockd::node
