@@ -42,6 +42,41 @@ std::string ShownMoment(int64_t wall_ms) {
   return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMillis(wall_ms), absl::UTCTimeZone());
 }
 
+bool HasEnded(const HoldRecord* hold) {
+  return hold->is_closed || hold->is_restored;
+}
+
+std::string ShowDelay(const HoldRecord& hold) {
+  return absl::StrCat(
+      "delayed until ", ShownMoment(hold.expiration_time),
+      hold.is_restored ? " by its holder before a restore, " : " by its last holder, ",
+      ShownOwner(hold.owner_id, hold.session_id));
+}
+
+// Describes what a request for `mode` waits for. `blockers` are among the listed holds of `lock`.
+std::string ShowBlockers(const LockRecord& lock, std::vector<const HoldRecord*> blockers,
+                         LockMode mode) {
+  const bool has_unlisted = lock.holds > lock.holders.size();
+  const std::string by_count = absl::StrCat("blocked by ", lock.holds, " holds");
+  if (blockers.empty()) {
+    return has_unlisted && mode == LockMode::kPermits ? by_count : "requested by earlier waiters";
+  }
+  // Any hold of a full semaphore makes room when it ends. Incompatible holds must all end.
+  const HoldRecord* const oldest = blockers.front();
+  if (AreCompatible(oldest->mode, mode) && HasEnded(oldest)) return ShowDelay(*oldest);
+  if (std::ranges::all_of(blockers, HasEnded)) {
+    if (has_unlisted) return by_count;
+    return ShowDelay(*std::ranges::max(blockers, {}, &HoldRecord::expiration_time));
+  }
+  std::erase_if(blockers, HasEnded);
+  const HoldRecord& first = *blockers.front();
+  const size_t others = blockers.size() - 1;
+  return absl::StrCat(
+      first.is_reserved ? "reserved by " : "held by ", ShownOwner(first.owner_id, first.session_id),
+      " since ", ShownMoment(first.timestamp),
+      others > 0 ? absl::StrCat(" and by ", has_unlisted ? "at least " : "", others, " more") : "");
+}
+
 std::vector<Claim> Ascending(std::vector<Claim> claims) {
   std::sort(claims.begin(), claims.end(),
             [](const Claim& a, const Claim& b) { return a.name < b.name; });
@@ -229,21 +264,8 @@ std::string WaitReport::HolderOf(const LockRecord& lock) const {
         " an enclosing lockctl, which keeps the lock until its command ends; this is a deadlock if "
         "that command waits for this lockctl, so take the lock only once");
   }
-  const std::string before = ShowBefore(before_.value_or(0));
-  const std::vector<const HoldRecord*> holders = BlockersOf(lock);
-  if (holders.empty()) return absl::StrCat("requested by earlier waiters", before);
-  const HoldRecord& first = *holders.front();
-  const std::string owner = ShownOwner(first.owner_id, first.session_id);
-  if (first.is_closed || first.is_restored) {
-    return absl::StrCat(
-        "delayed until ", ShownMoment(first.expiration_time),
-        first.is_restored ? " by its holder before a restore, " : " by its last holder, ", owner,
-        before);
-  }
-  return absl::StrCat(
-      first.is_reserved ? "reserved by " : "held by ", owner, " since ",
-      ShownMoment(first.timestamp),
-      holders.size() > 1 ? absl::StrCat(" and by ", holders.size() - 1, " more") : "", before);
+  return absl::StrCat(ShowBlockers(lock, BlockersOf(lock), claims_[at_].mode),
+                      ShowBefore(before_.value_or(0)));
 }
 
 }  // namespace lockd::lockctl

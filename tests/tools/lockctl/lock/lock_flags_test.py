@@ -89,6 +89,32 @@ class LockFlagsTest(LockctlTest):
         self.hold("running")
         self.assertEqual([line.split()[-1] for line in self.cluster.ask("list").splitlines()], ["STATUS", "delayed", "held"])
 
+    def delay(self, *words):
+        self.cluster.ask("lock", *words, "--", "true")
+
+    def refusal(self, *words):
+        return self.start("lock", *words, "--try", "--", "true").exits(124).err
+
+    def test_a_refusal_names_the_hold_that_decides_how_long_the_wait_is(self) -> None:
+        for owner, time in (("short", "1h"), ("long", "3h"), ("medium", "2h")):
+            self.delay("mix", "--shared", f"--owner={owner}", f"--at-least={time}")
+        self.assertRegex(self.refusal("mix"), "mix is delayed until .* by its last holder, long\n")
+        self.hold("mix", "--shared", "--owner=alive")
+        self.assertRegex(self.refusal("mix"), r"mix is held by alive since \S+\n")
+        pool = ("pool", "--permits=1", "--of=2")
+        for owner in ("first", "second"):
+            self.delay(*pool, f"--owner={owner}", "--at-least=1h")
+        self.assertIn("by its last holder, first\n", self.refusal(*pool))
+
+    def test_a_refusal_is_true_of_holds_that_the_node_does_not_list(self) -> None:
+        pool = ("pool", "--permits=1", "--of=101")
+        for _ in range(101):
+            self.delay(*pool, "--at-least=1h")
+        self.assertIn("pool is blocked by 101 holds\n", self.refusal("pool"))
+        waiter = self.start("lock", *pool, "--verbose", "--", "true").expect("waiting for pool, ")
+        waiter.process.terminate()
+        self.assertIn("waiting for pool, blocked by 101 holds", waiter.exits(143).err)
+
     def test_until_done_waits_without_blocking_the_mark(self) -> None:
         first = self.start("lock", "x", "y", *ONCE, "-c", "echo up; read line").expect("up\n")
         second = self.start("lock", "x", "y", *ONCE, "--verbose", "-c", "echo up; cat").expect("waiting for x")
