@@ -31,8 +31,10 @@ function summary(lock, now) {
       return ["The job ", shown(marker.job), marker.state === "done" ? " finished period " : " failed in period ",
         shown(marker.period), ` ${duration(now - first.timestamp)} ago. This marker expires in ${opensIn}.`];
     }
-    return [`The hold has ended, but a lock-delay or minimum hold time blocks the name for another ${opensIn}.`, queue];
+    const another = holds > holders.length ? "at least another" : "another";
+    return [`The hold has ended, but a lock-delay or minimum hold time blocks the name for ${another} ${opensIn}.`, queue];
   }
+  if (holders.some((hold) => hold.state === "delayed")) return [`This lock has ${count(holds)} holds, some of which have ended.`, queue];
   if (holds > 1) return [`${count(holds)} holders share this lock.`, queue];
   if (first.state === "reserved") return [ownerLink(first), " has reserved this lock, and waits for another one.", queue];
   return [ownerLink(first), ` has held this lock for ${duration(now - first.timestamp)}.`, queue];

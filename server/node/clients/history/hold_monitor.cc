@@ -85,9 +85,12 @@ size_t HoldMonitor::Scan(LocalTime now, const state::Tables& tables) {
     if (!locks.hold_slab().Contains(slot)) continue;
     const state::HoldRecord& hold = locks.hold(slot);
     const absl::string_view name = locks[hold.lock].name.view();
-    if (hold.state() == state::HoldState::kHeld) work += ExamineHeld(name, hold, slot);
     if (hold.is_closed()) work += ExamineDelayed(name, hold, tables);
-    if (hold.is_closed() || tables.IsRestored(hold)) ++next_delayed_locks_;
+    if (hold.is_closed() || tables.IsRestored(hold)) {
+      ++next_delayed_locks_;
+    } else if (hold.state() == state::HoldState::kHeld) {
+      work += ExamineHeld(name, hold, slot);
+    }
   }
   next_step_at_ = AddMs(now, next_slot_ < end ? kStepPauseMs : kPassPauseMs);
   if (next_slot_ < end) return work;

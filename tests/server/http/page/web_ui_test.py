@@ -223,6 +223,19 @@ class ClusterTest(PageTest):
         self.assertRegex(browser.texts("[data-label=When]")[0], r"\d:\d\d.*\([\d.]+ (ms|s|min.*) ago\)")
         self.picture("holds")
 
+    def test_the_summary_of_a_lock_allows_for_delayed_and_unlisted_holds(self):
+        cluster = Cluster(self, 1)
+        client = client_of(self, cluster, "worker")
+        for _ in range(100):
+            client.lock("rate", shared=True, at_least=600).release()
+        browser.open(f"http://{cluster.sites[0]}/#rate")
+        browser.wait_for("blocks the name for another")
+        client.lock("rate", shared=True, at_least=3600).release()
+        browser.wait_for("blocks the name for at least another")
+        with client.lock("rate", shared=True):
+            browser.wait_for("This lock has 102 holds, some of which have ended.")
+        browser.open("about:blank")
+
     def test_scheduled_jobs_and_their_markers_show_how_the_runs_went(self):
         cluster = Cluster(self, 1, "--metric-jobs=payroll")
         for name in ("backup/done/2030-01-15", "report/done/2030-01-14", "report/failed/2030-01-15"):

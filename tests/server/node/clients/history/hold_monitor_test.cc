@@ -196,9 +196,11 @@ TEST_F(MonitoredHolds, EachClosedOrRestoredHoldCountsAsDelayed) {
   d_.Lock(a_, "held");
   Pass();
   EXPECT_EQ(Report().delayed_locks, 3u);
+  EXPECT_EQ(Report().longest_holds.size(), 1u);
   d_.db().PrepareRefounding();
   Pass();
   EXPECT_EQ(Report().delayed_locks, 4u);
+  EXPECT_TRUE(Report().longest_holds.empty());
   EXPECT_EQ(d_.db().lock_count(), 4u);
 }
 
