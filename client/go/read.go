@@ -9,7 +9,7 @@ import (
 	"lockd/internal/pb"
 )
 
-// LockInfo is the state of a name at one moment.
+// LockInfo is the state of a name at one moment. Holders and Delayed describe only its 100 oldest holds, including delayed ones.
 type LockInfo struct {
 	Holders []Holder // oldest first; at most 100, and fewer if their values are large
 	Waiters int

@@ -3,7 +3,8 @@ package lockd;
 import java.util.List;
 
 /**
- * The state of a name at one moment.
+ * The state of a name at one moment. {@code holders} and {@code isDelayed} describe only its 100 oldest holds,
+ * including delayed ones.
  *
  * @param holders oldest first; at most 100, and fewer if their values are large
  * @param waiters the number of queued requests
