@@ -57,7 +57,7 @@ std::string ShowDelay(const HoldRecord& hold) {
 std::string ShowBlockers(const LockRecord& lock, std::vector<const HoldRecord*> blockers,
                          LockMode mode) {
   const bool has_unlisted = lock.holds > lock.holders.size();
-  const std::string by_count = absl::StrCat("blocked by ", lock.holds, " holds");
+  std::string by_count = absl::StrCat("blocked by ", lock.holds, " holds");
   if (blockers.empty()) {
     return has_unlisted && mode == LockMode::kPermits ? by_count : "requested by earlier waiters";
   }
