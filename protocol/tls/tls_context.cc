@@ -48,6 +48,19 @@ absl::StatusOr<Key> ReadKey(const std::string& text, const std::string& file) {
                      : "contains no private key (expected PEM, which starts with -----BEGIN)");
 }
 
+// An intermediate may stand only in the CA file, perhaps beside its renewal. Each handshake must
+// then build the chain, so that it sends the one that is valid at the time.
+void UseIntermediatesOfAuthority(SSL_CTX* context) {
+  SSL_CTX_build_cert_chain(context,
+                           SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
+  ERR_clear_error();
+  STACK_OF(X509)* intermediates = nullptr;
+  SSL_CTX_get0_chain_certs(context, &intermediates);
+  if (sk_X509_num(intermediates) <= 0) return;
+  SSL_CTX_clear_chain_certs(context);
+  SSL_CTX_clear_mode(context, SSL_MODE_NO_AUTO_CHAIN);
+}
+
 absl::Status UseCertificate(SSL_CTX* context, const TlsTexts& texts, const TlsFiles& files,
                             bool accepts_expiry) {
   absl::StatusOr<Certificates> read = ReadCertificates(texts.certificate);
@@ -64,11 +77,7 @@ absl::Status UseCertificate(SSL_CTX* context, const TlsTexts& texts, const TlsFi
   for (size_t i = 1; i < chain.size(); ++i) {
     if (X509_self_signed(chain[i].get(), 0) != 1) SSL_CTX_add1_chain_cert(context, chain[i].get());
   }
-  if (chain.size() == 1) {  // The intermediate may stand only in the CA file.
-    SSL_CTX_build_cert_chain(context,
-                             SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
-    ERR_clear_error();
-  }
+  if (chain.size() == 1) UseIntermediatesOfAuthority(context);
   const absl::StatusOr<Key> key = ReadKey(texts.key, files.key);
   if (!key.ok()) return key.status();
   if (X509_check_private_key(own, key->get()) != 1 ||
@@ -208,7 +217,7 @@ TlsContext::TlsContext(SSL_CTX* context, NodeTrust trust)
   SSL_CTX_set_min_proto_version(context_, TLS1_3_VERSION);
   SSL_CTX_set_max_proto_version(context_, TLS1_3_VERSION);
   // Idle connections release their buffers. A read returns after each record without application
-  // data, so that the codec can count those records. UseCertificate builds the chain once.
+  // data, so that the codec can count those records. UseCertificate decides what the chain is.
   SSL_CTX_set_mode(context_, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_clear_mode(context_, SSL_MODE_AUTO_RETRY);
   SSL_CTX_set_timeout(context_, kTicketSeconds);

@@ -487,6 +487,18 @@ class ExpiryTest(unittest.TestCase):
         cluster.install("authority.crt", cluster.ca.pem + pki.Authority(key=cluster.ca.key).pem, "reloaded the CA")
         cluster.await_problem("authority_expiring", False)
 
+    def test_an_intermediate_that_is_renewed_in_the_ca_file_takes_over(self) -> None:
+        root = pki.Authority()
+        issuing = root.intermediate("issuing")
+        cluster = PkiCluster(self, 1, ca=issuing)
+        old = root.intermediate("issuing", key=issuing.key, seconds=6)
+        cluster.install("authority.crt", root.pem + old.pem + issuing.pem, "reloaded the CA")
+        cluster.install("node.crt", cluster.node.pem, "new connections use")
+        pki.write(cluster.folder / "root.crt", root.pem)
+        time.sleep(max(0, old.expiry + 1 - time.time()))
+        self.assertEqual(cluster.sent_chain(), cluster.node.pem + issuing.pem)
+        cluster.ask("lock", "a", "--authority=root.crt", "--", "true")
+
 
 class OtherAuthoritiesTest(unittest.TestCase):
     def principal(self, cluster: PkiCluster, certificate: pki.Certificate, node: int = 0) -> str:
