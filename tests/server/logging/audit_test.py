@@ -3,11 +3,17 @@ import hashlib
 import json
 import os
 import signal
+import socket
 import time
 import unittest
 
 import lockd
+from lockd import lock_pb2 as pb
+from lockd.core import wire
 from nodes import SecureCluster, eventually
+from raw_connection import RawConnection
+
+UNLOCK, END_SESSION = 71, 72
 
 
 class AuditTest(unittest.TestCase):
@@ -17,6 +23,12 @@ class AuditTest(unittest.TestCase):
 
         self.assertTrue(eventually(lines), cluster.audit(event))
         self.assertEqual(len(lines()), 1)
+
+    def connect(self, cluster: SecureCluster, who: str, node: int = 0) -> RawConnection:
+        host, port = cluster.endpoints[node].split(":")
+        connection = RawConnection(socket.create_connection((host, int(port))), cluster.tls(who))
+        self.addCleanup(connection.close)
+        return connection
 
     def test_changes_denials_and_ends_have_a_line_each(self) -> None:
         cluster = SecureCluster(self, 1, "--log-format=json")
@@ -75,6 +87,31 @@ class AuditTest(unittest.TestCase):
         self.audited(cluster, "change-settings")
         self.assertIn(len(cluster.audit("end-session")), range(100, 130))
         self.assertLess(len(cluster.audit("change-members")), 20)
+
+    def test_denials_hide_no_backup_and_no_unknown_token(self) -> None:
+        cluster = SecureCluster(self, 1)
+        cluster.set_policy('[[rule]]\nwho = ["shop"]\nmay = ["snapshot"]\nnames = [""]\n')
+        denied = {"shop": (END_SESSION, pb.EndSessionRequest(session_id=55)), "anonymous": (wire.GET, pb.GetLockRequest(name=b"a"))}
+        for who, request in denied.items():
+            connection = self.connect(cluster, who)
+            for _ in range(130):
+                self.assertEqual(connection.call(*request).code, pb.ERROR_CODE_PERMISSION_DENIED)
+        (cluster.folder / "guess.token").write_text("0" * len(cluster.token()))
+        cluster.lockctl("get", "secret", who="guess")
+        cluster.ask("snapshot", "save", "backup", who="shop")
+        self.audited(cluster, "read-snapshot", principal="shop")
+        self.audited(cluster, "denied", principal="a client with an unknown token")
+
+    def test_denials_hide_no_request_that_may_have_taken_effect(self) -> None:
+        cluster = SecureCluster(self, 2, "--election-timeout-min=1s", "--election-timeout-max=2s")
+        cluster.set_policy('[[rule]]\nwho = ["shop"]\nmay = ["unlock"]\nnames = ["shop/"]\n')
+        leader = cluster.leader()
+        connection = self.connect(cluster, "shop", leader)
+        for _ in range(130):
+            connection.call(END_SESSION, pb.EndSessionRequest(session_id=55))
+        cluster.kill(1 - leader)
+        connection.call(UNLOCK, pb.UnlockRequest(name=b"shop/1"))
+        self.audited(cluster, "unlock", principal="shop", result="unknown")
 
     def test_the_lines_of_lost_holds_are_limited_too(self) -> None:
         cluster = SecureCluster(self, 1)

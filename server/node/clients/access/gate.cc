@@ -173,7 +173,7 @@ void Gate::Deny(const RequestRef& request, const Need& need, absl::string_view t
     fields.emplace_back("verb", NameOf(need.verb));
     if (!need.name.empty()) fields.emplace_back("name", ShownName(need));
     fields.emplace_back("reason", why);
-    links_.journal().AuditDenial(links_.CallerOf(request.connection).principal(), request.opcode,
+    links_.journal().AuditDenial(links_.CallerOf(request.connection).name(), request.opcode,
                                  std::move(fields));
   }
   links_.ReplyError(request,

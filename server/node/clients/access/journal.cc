@@ -18,8 +18,8 @@
 namespace lockd::node {
 namespace {
 
-constexpr absl::string_view kResultsOfChanges[] = {"done", "transferred", "revoked", "freed",
-                                                   "ended"};
+constexpr absl::string_view kResultsWithEffect[] = {
+    "done", "transferred", "another_leads", "revoked", "freed", "ended", "read"};
 
 // Returns true for requests that clients repeat automatically, which would flood the logs.
 bool IsRoutine(Opcode opcode, const google::protobuf::Message& wire) {
@@ -177,9 +177,10 @@ void Journal::Finish(const RequestRef& request, const Fields& result) {
   }
   if (!line.is_audited) return;
   const std::string& outcome = result.front().second;
-  const bool has_failed = std::ranges::count(kResultsOfChanges, outcome) == 0;
+  const bool has_failed = std::ranges::count(kResultsWithEffect, outcome) == 0;
   const std::string principal = line.fields.front().second;
-  if (!has_failed || failures_.Admits(context_.now, principal, &line.fields))
+  LineLimit& limit = outcome == "unknown" ? unknowns_ : failures_;
+  if (!has_failed || limit.Admits(context_.now, principal, &line.fields))
     Audit(kind, std::move(line.fields));
 }
 

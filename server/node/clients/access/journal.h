@@ -83,6 +83,7 @@ class Journal {
   int traces_ = 0;
   LineLimit denials_{/*burst=*/20, /*interval_ms=*/10'000};
   LineLimit failures_{/*burst=*/100, /*interval_ms=*/10'000};  // of operators' requests
+  LineLimit unknowns_{/*burst=*/100, /*interval_ms=*/10'000};  // These may have taken effect.
   LineLimit ends_{/*burst=*/100'000, /*interval_ms=*/1'000};   // One crash can end many holds.
 };
 
