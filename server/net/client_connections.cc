@@ -148,7 +148,7 @@ void ClientConnections::AppendTo(FrameConnections* all) const {
 }
 
 void ClientConnections::OnConnectionFrame(FrameConnection& connection, const FrameView& frame) {
-  if (provisional_.contains(connection.id()) && !node::MayPrecedeNonce(frame.header.opcode)) {
+  if (provisional_.contains(connection.id()) && !node::NeedsNoRank(frame.header.opcode)) {
     if (!HasRoomFor(node::RankOfRequest(frame, node_->database()))) {
       RefuseProvisional(connection.id());
       return;

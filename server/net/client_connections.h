@@ -6,7 +6,8 @@
 // A connection above the limit may be that of a holder, which its hello does not show. So it is
 // *provisional* until a request shows its rank. If there is no room for that rank, it gets
 // a reason frame and is closed. Provisional connections do not count towards the limit, and the
-// oldest gives way when sockets run out, so idle ones keep no holder out.
+// oldest gives way when sockets run out, so idle ones keep no holder out. Operators are served on
+// provisional connections.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_CLIENT_CONNECTIONS_H_

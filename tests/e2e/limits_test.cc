@@ -36,7 +36,7 @@ TEST(Limits, ConnectionsAboveTheirNumberAreTurnedAwayWithAReason) {
     connections.push_back(std::make_unique<RawConnection>(cluster.client_port(0)));
     connections.back()->SendHello();
     ASSERT_TRUE(connections.back()->Read());
-    connections.back()->SendFrame(Opcode::kStatus, 1, pb::StatusRequest());
+    connections.back()->SendFrame(Opcode::kKeepAlive, 1, pb::KeepAliveRequest());
     const auto frame = connections.back()->Read();
     refused = !frame || frame->header.opcode == Opcode::kReason;
   }
@@ -48,8 +48,10 @@ TEST(Limits, ConnectionsAboveTheirNumberAreTurnedAwayWithAReason) {
   EXPECT_TRUE(Eventually([&] {
     RawConnection again(cluster.client_port(0));
     again.SendHello();
-    again.SendFrame(Opcode::kStatus, 1, pb::StatusRequest());
-    return again.ReadMessage<pb::StatusReply>(Opcode::kStatus).has_value();
+    if (!again.Read()) return false;
+    again.SendFrame(Opcode::kKeepAlive, 1, pb::KeepAliveRequest());
+    const auto frame = again.Read();
+    return frame && frame->header.opcode == Opcode::kKeepAlive;
   }));
 }
 

@@ -10,14 +10,16 @@
 
 namespace lockd::node {
 
-// Returns true if a holder may send this before it shows its nonce. `lockctl renew` identifies the
-// cluster with GetSettings, and pings if that is slow.
-[[nodiscard]] constexpr bool MayPrecedeNonce(Opcode opcode) {
-  return opcode == Opcode::kHello || opcode == Opcode::kGetSettings || opcode == Opcode::kPing;
+// Returns true for the requests that a full node serves on a provisional connection: those of
+// operators, the reads that they need, and what a holder may send before it shows its nonce. They
+// must not earn the connection a place, because the policy has not been checked yet.
+[[nodiscard]] constexpr bool NeedsNoRank(Opcode opcode) {
+  return opcode == Opcode::kHello || opcode == Opcode::kPing ||
+         (opcode >= Opcode::kGetLock && opcode != Opcode::kWatch);
 }
 
-// Ranks a request by its nonce, and GetSettings as a holder's, so that it gets a relay. A follower
-// that lags may rank a request too low, until the client retries.
+// Ranks a request by its nonce. One that needs no rank counts as a holder's, so that it gets a
+// relay. A follower that lags may rank a request too low, until the client retries.
 [[nodiscard]] ConnectionRank RankOfRequest(const FrameView& frame,
                                            const state::LockDatabase& database);
 

@@ -81,7 +81,7 @@ TEST_F(Clients, AboveTheBoundAreToldWhy) {
   newcomer->Send(ClientHelloFrame());
   ASSERT_TRUE(RunUntil([&] { return !newcomer->frames().empty(); }));
   std::string request;
-  AppendFrame(request, {.opcode = Opcode::kStatus, .request_id = 1}, pb::StatusRequest());
+  AppendFrame(request, {.opcode = Opcode::kOpenSession, .request_id = 1}, pb::OpenSessionRequest());
   newcomer->Send(request);
   ASSERT_TRUE(RunUntil([&] { return newcomer->is_over(); }));
   ASSERT_EQ(newcomer->frames().size(), 2u);

@@ -1,4 +1,4 @@
-"""Holders get back into nodes whose --client-connections-max is reached."""
+"""Holders and operators get into nodes whose --client-connections-max is reached."""
 import contextlib
 import os
 import socket
@@ -12,6 +12,9 @@ from nodes import TIMEOUT, SecureCluster, eventually
 from raw_connection import RawConnection
 
 LIMIT = 12
+UNLOCK = 71
+VERBS = ["lock", "watch", "read", "unlock", "members", "snapshot", "policy"]
+WATCH = wire.WATCH, pb.WatchRequest(name=b"idle")
 
 
 class PlainCluster(SecureCluster):
@@ -61,7 +64,7 @@ class WithTls(unittest.TestCase):
         holder, other = self.attach_request(leader, b"raw"), self.attach_request(leader)
         survivors = [node for node in range(3) if node != leader]
         for node in survivors:
-            self.fill(node, wire.STATUS, pb.StatusRequest())
+            self.fill(node, *WATCH)
         cluster.kill(leader)
         lock.set_value(b"back")
         for node in survivors:
@@ -75,13 +78,39 @@ class WithTls(unittest.TestCase):
     def test_neither_other_sessions_nor_idle_connections_use_up_the_reserve(self) -> None:
         self.start(1)
         holder, other = self.attach_request(0, b"raw"), self.attach_request(0)
-        self.assertLessEqual(self.fill(0, wire.STATUS, pb.StatusRequest()), LIMIT - 2)
+        self.assertLessEqual(self.fill(0, *WATCH), LIMIT - 2)
         self.assertIn(self.fill(0, wire.ATTACH, other), range(1, LIMIT))
         self.assertIsNone(self.call(0, wire.OPEN, pb.OpenSessionRequest(nonce=os.urandom(16), ttl_ms=10_000, owner_id=b"new")))
         self.assertTrue(eventually(lambda: f"at most {LIMIT} client connections" in
                                    self.cluster.lockctl("lock", "new", "--try", "--timeout=500ms", "--", "true").stderr))
         for _ in range(100):
             self.dial(0)
+        self.assertIsNotNone(self.call(0, wire.ATTACH, holder))
+
+    def test_an_operator_is_served_by_full_nodes(self) -> None:
+        self.start(3)
+        cluster, leader = self.cluster, self.cluster.leader()
+        holders = [self.attach_request(leader, name) for name in (b"a", b"b", b"c")]
+        (cluster.folder / "policy.toml").write_text(f'[[rule]]\nwho = ["*"]\nmay = {VERBS}\nnames = [""]\n')
+        for node in range(3):
+            self.fill(node, *WATCH)
+        for command in ("health", "status", "sessions", "list", "explain a", "unlock a", "unlock b --now", "whoami",
+                        f"session end {holders[2].session_id}", "settings set locks_max=99", "member list", "snapshot save backup",
+                        *["policy set policy.toml", "policy get"] * cluster.has_tls):
+            cluster.ask(*command.split())
+        self.assertIsNotNone(self.call((leader + 1) % 3, wire.GET, pb.GetLockRequest(name=b"a")))  # through a relay
+        cluster.ask("transfer-leadership")
+
+    def test_an_operators_request_earns_no_place(self) -> None:
+        self.start(1)
+        holder = self.attach_request(0, b"raw")
+        self.fill(0, *WATCH)
+        connection = self.enterContext(contextlib.closing(RawConnection(self.dial(0), self.tls)))
+        self.assertEqual(connection.call(UNLOCK, pb.UnlockRequest()).code, pb.ERROR_CODE_INVALID_ARGUMENT)
+        self.assertRaisesRegex(OSError, f"at most {LIMIT} client", connection.call, wire.OPEN,
+                               pb.OpenSessionRequest(nonce=os.urandom(16), ttl_ms=10_000, owner_id=b"new"))
+        for _ in range(100):
+            self.assertIsNotNone(self.call(0, wire.STATUS, pb.StatusRequest()))
         self.assertIsNotNone(self.call(0, wire.ATTACH, holder))
 
 
