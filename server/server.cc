@@ -147,6 +147,7 @@ std::optional<Exit> Server::Start() {
     if (std::optional<Exit> exit = MakeRoom()) return exit;
   }
   if (const absl::Status status = OpenDirectory(); !status.ok()) return StorageExit(status);
+  WarnIfVolumeIsSmall(config_);
 
   const absl::StatusOr<DescriptorBudget> descriptors = BudgetDescriptors(config_);
   if (!descriptors.ok()) return Exit{kExitUsage, std::string(descriptors.status().message())};
@@ -212,6 +213,7 @@ absl::Status Server::Check() {
   if (status.ok()) status = CheckPorts(config_);
   if (!status.ok()) return status;
   WarnOfIgnoredSettings(config_);
+  WarnIfVolumeIsSmall(config_);
   // The ports are checked, and may belong to the running node. Port 0 lets the start code load the
   // TLS files all the same.
   net::RunnerOptions options = MakeRunnerOptions(config_, *descriptors);

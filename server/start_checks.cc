@@ -4,8 +4,10 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <cerrno>
+#include <cstdint>
 #include <cstring>
 #include <filesystem>
 #include <string>
@@ -149,6 +151,34 @@ absl::Status CheckDataDirectory(const Config& config) {
   log.node_id = config.node_id;
   log.cluster_name = config.cluster_name;
   return storage::CheckOwner(log, owner);
+}
+
+void WarnIfVolumeIsSmall(const Config& config) {
+  storage::PosixFileSystem file_system;
+  absl::StatusOr<uint64_t> room = file_system.FreeBytes(config.data_dir);
+  if (!room.ok()) room = file_system.FreeBytes(FullPath(config.data_dir).parent_path().string());
+  if (!room.ok()) return;
+  const std::string wal = storage::DataDirectory::WalPath(config.data_dir);
+  for (const std::string& name : file_system.List(wal).value_or(std::vector<std::string>())) {
+    std::error_code error;
+    const uint64_t bytes = std::filesystem::file_size(storage::JoinPath(wal, name), error);
+    if (!error) *room += bytes;
+  }
+  const uint64_t needed =
+      3 * config.snapshot_log_bytes + 2 * config.segment_bytes + config.disk_reserve_bytes;
+  if (needed <= *room) return;
+  // The example leaves half of the room for snapshots.
+  const uint64_t divisor = 2 * needed / std::max<uint64_t>(*room, 1) + 1;
+  const auto scaled = [divisor](uint64_t bytes) {
+    return absl::StrCat(std::max<uint64_t>((bytes / divisor) >> 20, 1), "MiB");
+  };
+  LogWarning(absl::StrCat("the volume of ", config.data_dir, " has room for ", *room >> 20,
+                          " MiB, but the log and the reserve can take ", needed >> 20,
+                          " MiB, and acquires are then refused; use a larger volume, or lower "
+                          "settings such as --snapshot-log-bytes ",
+                          scaled(config.snapshot_log_bytes), " --segment-bytes ",
+                          scaled(config.segment_bytes), " --disk-reserve ",
+                          scaled(config.disk_reserve_bytes)));
 }
 
 absl::Status CheckAuditFile(const Config& config) {

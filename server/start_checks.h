@@ -19,6 +19,8 @@ namespace lockd {
 // Checks that the data directory can be created or written, and that it belongs to this node. Reads
 // only the head of the log.
 [[nodiscard]] absl::Status CheckDataDirectory(const Config& config);
+// Logs a warning if the log can grow until less than the disk reserve is free.
+void WarnIfVolumeIsSmall(const Config& config);
 // Checks that the audit log can be created or written, once the data directory exists.
 [[nodiscard]] absl::Status CheckAuditFile(const Config& config);
 

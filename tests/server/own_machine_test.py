@@ -1,6 +1,8 @@
 """Tests node start-up with various interfaces, name servers and volumes, set up in private namespaces. Needs root."""
+import contextlib
 import ctypes
 import os
+import re
 import socket
 import struct
 import subprocess
@@ -9,6 +11,7 @@ import threading
 import unittest
 from pathlib import Path
 
+import lockd
 from nodes import BIN, TIMEOUT, Node
 
 CLONE_NEWNS, CLONE_NEWNET = 0x00020000, 0x40000000
@@ -152,6 +155,40 @@ class MountPointTest(OwnMachine):
         for file in files:
             os.rename(file, data / "old" / file.name)
         self.assertIn("node 2 of cluster", self.start_and_stop(*new_member))
+
+
+class SmallVolumeTest(OwnMachine):
+    def setUp(self) -> None:
+        super().setUp()
+        (self.folder / "data").mkdir()
+
+    def mount_volume(self, size: str) -> None:
+        self.mount("-t", "tmpfs", "-o", f"mode=0700,size={size}", "volume", self.folder / "data")
+
+    def test_the_defaults_need_more_than_800_mib(self) -> None:
+        for size, warns in ("800m", True), ("2g", False):
+            self.mount_volume(size)
+            self.assertEqual("use a larger volume" in self.start("--check-config").exits(0).log(), warns)
+
+    def test_the_advice_revives_a_node_whose_log_has_filled_the_volume(self) -> None:
+        def fill() -> bool:
+            """Writes more than the volume holds. Returns false if the node refuses that."""
+            with lockd.Client(["127.0.0.1"]) as client:
+                for _ in range(250):
+                    if "disk space is low" in node.log():
+                        return False
+                    with contextlib.suppress(lockd.LockdError):
+                        client.lock([f"{i:0200}" for i in range(128)], wait=1).release()
+            return True
+
+        self.mount_volume("12800k")  # 800 MiB and the defaults, divided by 64
+        node = self.start("--snapshot-log-bytes=4MiB", "--segment-bytes=1MiB", "--disk-reserve=4MiB").await_log("serving")
+        advice = re.search("use a larger volume, or lower settings such as (.*)", node.log())[1].split()
+        self.assertFalse(fill())
+        self.assertIn("a lower --snapshot-log-bytes, --segment-bytes and --disk-reserve", node.stop().log())
+        node = self.start(*advice).await_log("serving")
+        self.assertTrue(fill())
+        self.assertNotIn("use a larger volume", node.log())
 
 
 unittest.main()

@@ -21,7 +21,9 @@ void DiskSpace::OnFreeBytes(uint64_t free_bytes, Outbox* outbox) {
     outbox->Warn(absl::StrCat(
         "disk space is low: ", Shown(free_bytes), " free, the reserve is ", Shown(reserve_bytes_),
         "; while this node is the leader, it refuses new sessions and acquires and tries to "
-        "transfer leadership to a node that has space. Free some space on its disk"));
+        "transfer leadership to a node that has space. Free some space on its disk. If the log "
+        "fills it, restart the node with a lower --snapshot-log-bytes, --segment-bytes and "
+        "--disk-reserve; lockd --check-config suggests values"));
   } else {
     outbox->Note(absl::StrCat("disk space has recovered: ", Shown(free_bytes), " free"));
   }
