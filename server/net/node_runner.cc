@@ -384,6 +384,7 @@ void NodeRunner::MeasureTls(MetricValues& metrics) {
   metrics.Set("tls_failures", clients.failed + peers.failed);
   identity_->SetMetrics(&metrics);
   identity_->SetProblems(&node_->problems());
+  node_->OnCertificateSeconds(identity_->UsableSeconds());
 }
 
 void NodeRunner::RefreshProblems() {

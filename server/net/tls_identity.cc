@@ -158,11 +158,15 @@ void TlsIdentity::SetProblems(Problems* problems) const {
   problems->Set("tls_files_rejected", reported_error_);
 }
 
-// Looks more often as the expiry approaches, so that a last-minute renewal is still in time.
-void TlsIdentity::LookLater() {
+uint32_t TlsIdentity::UsableSeconds() const {
   const int64_t left =
       std::min(in_use_->certificate.end, in_use_->authority.end) - std::time(nullptr);
-  const std::chrono::milliseconds pause = std::chrono::seconds(std::max<int64_t>(left / 10, 1));
+  return in_use_->is_revoked ? 0 : static_cast<uint32_t>(std::clamp<int64_t>(left, 0, UINT32_MAX));
+}
+
+// Looks more often as the expiry approaches, so that a last-minute renewal is still in time.
+void TlsIdentity::LookLater() {
+  const std::chrono::milliseconds pause = std::chrono::seconds(std::max(UsableSeconds() / 10, 1u));
   timer_.expires_after(std::min(pause, settings_.look_pause));
   timer_.async_wait([this](boost::system::error_code error) {
     if (error || is_alive_ == nullptr) return;

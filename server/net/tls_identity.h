@@ -60,6 +60,8 @@ class TlsIdentity {
   // Call these only after Load has succeeded.
   void SetMetrics(MetricValues* metrics) const;
   void SetProblems(Problems* problems) const;
+  // Returns the time until the node's certificate or its CA expires, or zero if it is revoked.
+  [[nodiscard]] uint32_t UsableSeconds() const;
 
   [[nodiscard]] const TlsSettings& settings() const { return settings_; }
   // May be called on any thread.

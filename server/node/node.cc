@@ -219,6 +219,10 @@ void Node::OnClientPortOverload() {
   impl_->health.addresses().OnOverload(impl_->context.now);
 }
 
+void Node::OnCertificateSeconds(uint32_t seconds) {
+  impl_->replication.leader_choice().OnCertificateSeconds(seconds);
+}
+
 void Node::OnWriteDone(storage::LogWriteDone done) {
   impl_->housekeeping.OnUsualInput();
   impl_->replication.OnWriteDone(done);

@@ -25,6 +25,7 @@
 #define LOCKD_SERVER_NODE_NODE_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -109,6 +110,10 @@ class Node {
   // `error` is empty if the address works.
   void OnAddressProbed(NodeId member, std::string error);
   void OnClientPortOverload();
+
+  // -- TLS; optional --
+  // Call several times a second, with the time for which this node's certificate remains usable.
+  void OnCertificateSeconds(uint32_t seconds);
 
   // -- disk --
   void OnWriteDone(storage::LogWriteDone done);

@@ -34,6 +34,14 @@ pb::TransferResult WireOf(TransferOutcome outcome) {
 
 void HandOver::On(const RequestRef& request, const pb::TransferLeadershipRequest& wire) {
   const NodeId to{wire.to_node_id()};
+  if (context_.is_serving && choice_.HasExpired(to)) {
+    // Released clients know no result for this, but they all show the message of an error.
+    connections_.ReplyError(
+        request, pb::ERROR_CODE_INVALID_ARGUMENT,
+        absl::StrCat("clients cannot connect to node ", to,
+                     ", because its certificate has expired or is revoked; renew it first"));
+    return;
+  }
   // Only of a leader that knows its cluster: another one is about to become one, or is none.
   const TransferOutcome outcome = context_.is_serving ? Transfer(to) : TransferOutcome::kNotLeader;
   switch (outcome) {

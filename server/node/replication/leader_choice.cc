@@ -17,7 +17,14 @@ bool LeaderChoice::IsClearlyWorse(const Fitness& a, const Fitness& b) const {
   return b.majority_ms != 0 && a.majority_ms > 2 * b.majority_ms + margin_ms;
 }
 
+std::optional<uint32_t> LeaderChoice::CertificateSecondsOf(NodeId peer) const {
+  const pb::PeerProbe* probe = peer_links_.delays().LastProbeOf(peer);
+  if (probe == nullptr || !probe->has_certificate_lasts_s()) return std::nullopt;
+  return probe->certificate_lasts_s();
+}
+
 Handicap LeaderChoice::OwnHandicap(bool has_slow_disk) const {
+  if (certificate_seconds_ == 0u) return Handicap::kExpired;
   if (addresses_.is_hidden() && IsAnyVoterReachable()) return Handicap::kHidden;
   if (disk_space_.is_low()) return Handicap::kFullDisk;
   return has_slow_disk ? Handicap::kSlowDisk : Handicap::kNone;
@@ -41,7 +48,8 @@ bool LeaderChoice::IsAnyVoterReachable() const {
 
 std::vector<NodeId> LeaderChoice::ReachableVoters() const {
   std::vector<NodeId> voters = context_.raft->configuration().voters;
-  std::erase(voters, context_.options.node_id);
+  std::erase_if(voters,
+                [this](NodeId id) { return id == context_.options.node_id || HasExpired(id); });
   if (IsAnyVoterReachable()) {
     std::erase_if(voters, [this](NodeId id) { return !addresses_.IsKnownToBeReachable(id); });
   }
@@ -57,7 +65,10 @@ std::vector<NodeId> LeaderChoice::Candidates() const {
 std::vector<NodeId> LeaderChoice::CandidatesBetterThan(const Fitness& own) const {
   if (own.handicap == Handicap::kNone && own.majority_ms <= kMarginMsMin) return {};
   std::vector<NodeId> nodes = Candidates();
-  std::erase_if(nodes, [&](NodeId id) { return !IsClearlyWorse(own, FitnessOf(id)); });
+  std::erase_if(nodes, [&](NodeId id) {
+    if (own.handicap != Handicap::kExpired) return !IsClearlyWorse(own, FitnessOf(id));
+    return CertificateSecondsOf(id).value_or(0) < kSuccessorSecondsMin;
+  });
   return nodes;
 }
 
@@ -126,6 +137,7 @@ void LeaderChoice::Report(NodeId peer, pb::PeerProbe* probe) const {
   probe->set_majority_ms(static_cast<uint32_t>(std::max(majority_ms_, floor_ms)));
   probe->set_is_reachable(addresses_.is_reachable());
   probe->set_is_hidden(!addresses_.is_reachable());
+  if (certificate_seconds_) probe->set_certificate_lasts_s(*certificate_seconds_);
   if (peer == chosen_) probe->set_chosen_for_term(chosen_term_.value());
 }
 
@@ -173,6 +185,10 @@ std::string LeaderChoice::WhyLeaving(NodeId successor) const {
     return absl::StrCat(
         "this node is far from the others or short of CPU time: it reaches a majority in ",
         majority_ms_, " ms, and node ", successor, " in ", other.majority_ms, " ms");
+  }
+  if (handicap == Handicap::kExpired) {
+    return absl::StrCat("this node's certificate has expired or is revoked; node ", successor,
+                        " has a valid one");
   }
   if (handicap == Handicap::kHidden) {
     return absl::StrCat("other nodes cannot reach this node's client address ",

@@ -4,6 +4,9 @@
 // voter. A node with a handicap also lets better nodes campaign first. docs/internals/raft.md
 // explains why the leadership does not flap.
 //
+// Open connections survive the expiry of a certificate, but not a transfer. So a leader whose
+// certificate has expired leaves only for a node that is known to have a usable one.
+//
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_REPLICATION_LEADER_CHOICE_H_
 #define LOCKD_SERVER_NODE_REPLICATION_LEADER_CHOICE_H_
@@ -28,8 +31,9 @@
 namespace lockd::node {
 
 struct Fitness {
-  // From best to worst. Peers cannot reach the client address of a hidden node.
-  enum class Handicap : uint8_t { kNone, kSlowDisk, kFullDisk, kHidden };
+  // From best to worst. Peers cannot reach the client address of a hidden node. The certificate
+  // of an expired node has expired or is revoked.
+  enum class Handicap : uint8_t { kNone, kSlowDisk, kFullDisk, kHidden, kExpired };
 
   Handicap handicap = Handicap::kNone;
   // The usual round trip to a majority, including the event loops. Zero if it is unknown.
@@ -51,6 +55,8 @@ class LeaderChoice {
 
   // Call when an operator has asked that `node` lead `term`.
   void OnOperatorChoice(NodeId node, raft::Term term);
+  // See Node::OnCertificateSeconds().
+  void OnCertificateSeconds(uint32_t seconds) { certificate_seconds_ = seconds; }
   // Call when the measured delays may have changed.
   void OnMeasured();
   // Adds this node's part to a probe for `peer`.
@@ -58,6 +64,8 @@ class LeaderChoice {
   // Returns true once after an operator's choice. The operator may stop this node next.
   [[nodiscard]] bool TakeUrgentReport() { return std::exchange(has_urgent_report_, false); }
 
+  // Returns true if `peer` reports that its certificate has expired or is revoked.
+  [[nodiscard]] bool HasExpired(NodeId peer) const { return CertificateSecondsOf(peer) == 0u; }
   // Returns true if other nodes should campaign before this one.
   [[nodiscard]] bool GivesWay() const;
   // Returns the best successor for a leader that has to leave, or zero if there is none.
@@ -79,13 +87,17 @@ class LeaderChoice {
   static constexpr int64_t kMarginMsMin = 20;
   // A node that lacks only this many committed entries can take over at once.
   static constexpr uint64_t kCaughtUpEntries = 64;
+  // Nodes that share a certificate see it expire at different times, because their clocks differ.
+  static constexpr uint32_t kSuccessorSecondsMin = 60;
 
+  // Returns nullopt for a peer that is silent, has no TLS, or is too old to report it.
+  [[nodiscard]] std::optional<uint32_t> CertificateSecondsOf(NodeId peer) const;
   [[nodiscard]] bool IsClearlyWorse(const Fitness& a, const Fitness& b) const;
   [[nodiscard]] Fitness::Handicap OwnHandicap(bool has_slow_disk) const;
   [[nodiscard]] Fitness FitnessOf(NodeId peer) const;
   // Returns false if the nodes cannot test each other's client addresses, which then decide nothing.
   [[nodiscard]] bool IsAnyVoterReachable() const;
-  // Returns the other voters that clients can reach, in ascending order.
+  // Returns the other voters to which clients can connect, in ascending order.
   [[nodiscard]] std::vector<NodeId> ReachableVoters() const;
   // Returns those of them that have disk space.
   [[nodiscard]] std::vector<NodeId> Candidates() const;
@@ -100,7 +112,8 @@ class LeaderChoice {
   const SlowDisk& slow_disk_;
   const PeerLinks& peer_links_;
   const ClientAddresses& addresses_;
-  int64_t majority_ms_ = 0;  // as in Fitness
+  std::optional<uint32_t> certificate_seconds_;  // nullopt without TLS
+  int64_t majority_ms_ = 0;                      // as in Fitness
   LocalTime measured_at_;
   LocalTime followed_at_;  // the last measurement at which this node was not the leader
   int64_t evidence_ns_ =

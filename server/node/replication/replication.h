@@ -58,6 +58,7 @@ class Replication {
   [[nodiscard]] const std::string& obstacle() const { return proposer_.bootstrap_obstacle(); }
   [[nodiscard]] int64_t suppressed_ms() const { return proposer_.suppressed_ms(); }
   [[nodiscard]] const FeatureLevels& feature_levels() const { return feature_levels_; }
+  [[nodiscard]] LeaderChoice& leader_choice() { return leader_choice_; }
   [[nodiscard]] auto handlers() {
     return std::tie(hand_over_, member_changes_, feature_levels_, setting_changes_);
   }

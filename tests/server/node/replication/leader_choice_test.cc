@@ -1,4 +1,5 @@
-// Where the leadership goes if nodes are far apart. node_slow_disk_test.cc covers the disks.
+// Where the leadership goes if nodes are far apart or unusable. node_slow_disk_test.cc covers the disks.
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
@@ -243,6 +244,108 @@ TEST_F(ChoiceOfLeader, AFarLeaderLeavesIfTheNodesAreKeptOutOfTheClientsNetwork) 
   }
   env_.SetDistanceMs(first_, 75);
   env_.RunFor(30'000);
+  EXPECT_EQ(Elections(), 1u);
+}
+
+class Certificates : public ChoiceOfLeader {
+ protected:
+  static constexpr uint32_t kDay = 86'400;
+
+  void Report(int id, uint32_t seconds) { env_.node(id).OnCertificateSeconds(seconds); }
+  // `expired_` would otherwise be the first choice, because it has the lower id.
+  void ExpireOneFollower() {
+    Report(first_, kDay);
+    Report(expired_, 0);
+    Report(valid_, kDay);
+    env_.RunFor(2'000);
+  }
+
+  const int expired_ = OtherThan(first_);
+  const int valid_ = OtherThan(first_, expired_);
+};
+
+TEST_F(Certificates, AnExpiredLeaderLeavesOnlyForANodeThatReportsAnotherMinute) {
+  Report(first_, 0);
+  env_.RunFor(5'000);  // The others report nothing, like older versions.
+  Report(expired_, 0);
+  Report(valid_, 59);
+  env_.RunFor(5'000);
+  EXPECT_EQ(Elections(), 0u);
+  Report(valid_, 60);
+  env_.RunFor(2'000);
+  EXPECT_EQ(env_.leader(), valid_);
+  EXPECT_EQ(Elections(), 1u);
+}
+
+TEST_F(Certificates, ASharedOneExpiresWithoutAnElectionWhicheverClockIsAhead) {
+  for (const int skew : {-50, -3, 0, 3, 50}) {
+    for (int left = 130; left > -70; --left) {
+      for (int id = 1; id <= 3; ++id) {
+        Report(id, static_cast<uint32_t>(std::max(left + (id == first_ ? skew : 0), 0)));
+      }
+      env_.RunFor(1'000);
+    }
+    for (int id = 1; id <= 3; ++id) Report(id, kDay);
+  }
+  EXPECT_EQ(Elections(), 0u);
+}
+
+TEST_F(Certificates, NoOtherHandicapMovesTheLeadershipBetweenExpiredNodes) {
+  for (int id = 1; id <= 3; ++id) Report(id, 0);
+  env_.SetDistanceMs(first_, 75);
+  env_.RunFor(30'000);
+  EXPECT_EQ(Elections(), 0u);
+}
+
+TEST_F(Certificates, AFarLeaderPassesOverAnExpiredNode) {
+  ExpireOneFollower();
+  env_.SetDistanceMs(first_, 75);
+  env_.RunFor(30'000);
+  EXPECT_EQ(env_.leader(), valid_);
+  EXPECT_EQ(Elections(), 1u);
+}
+
+TEST_F(Certificates, AStoppingLeaderPassesOverAnExpiredNode) {
+  ExpireOneFollower();
+  env_.node(first_).OnStop();
+  env_.RunFor(1'000);
+  EXPECT_EQ(env_.leader(), valid_);
+  EXPECT_EQ(Elections(), 1u);
+}
+
+TEST_F(Certificates, AnExpiredNodeLetsTheOtherWinEachElection) {
+  ExpireOneFollower();
+  for (int round = 0; round < 20; ++round) {
+    const int leader = env_.leader();
+    env_.Crash(leader);
+    env_.RunFor(2'000);
+    env_.Start(leader);
+    Report(leader, kDay);
+    env_.RunFor(3'000);
+  }
+  EXPECT_FALSE(env_.Noted(expired_, "elected leader"));
+}
+
+TEST_F(Certificates, AnExpiredNodeThatMustWinPassesTheLeadershipOn) {
+  ExpireOneFollower();
+  env_.Cut(first_, valid_);
+  TestClient(env_, first_).Open();  // Only the expired follower gets this entry.
+  env_.Crash(first_);
+  env_.RunFor(3'000);
+  EXPECT_TRUE(env_.Noted(expired_, "elected leader"));
+  EXPECT_EQ(env_.leader(), valid_);
+}
+
+TEST_F(Certificates, AnOperatorCanChooseANodeOnlyAfterItsRenewal) {
+  ExpireOneFollower();
+  pb::TransferLeadershipRequest request;
+  request.set_to_node_id(static_cast<uint64_t>(expired_));
+  EXPECT_EQ(TestClient(env_, first_).CallError(Opcode::kTransferLeadership, request).code(),
+            pb::ERROR_CODE_INVALID_ARGUMENT);
+  Report(expired_, kDay);
+  env_.RunFor(2'000);
+  TransferTo(expired_);
+  env_.RunFor(10'000);
   EXPECT_EQ(Elections(), 1u);
 }
 
