@@ -41,7 +41,7 @@ void DeclareIdentity(Knobs& knobs, Config& config, Typed& typed) {
   knobs.Duration("start-retry", &config.start_retry_ms, 0, int64_t{8'760} * 3'600'000,
                  "How long a script or container waits for a listen address or the TLS files");
 
-  knobs.Group("Cluster membership (needed only for a node's first start)");
+  knobs.Group("Cluster membership (keep --peers or --join, in case the node loses its disk)");
   knobs.Text("peers", "ID=HOST:PORT,...", &typed.peers,
              "Peer addresses of the initial members (at most 9), including this node; omit for a "
              "single node");

@@ -25,6 +25,8 @@ void GrownCluster::Demand() {
   const size_t place = run_.random.Chance(2, 3) ? 0 : run_.random.Below(size);
   SimNode& victim = *run_.nodes[place];
   Wipe(victim);
+  victim.Start();
+  run_.Wait(kSeconds);
   Churn();
   Insist([&](HostId node) { stranger_.AskToRemove(node, victim.node_id()); },
          [&] { return !run_.log.IsMember(victim.node_id()); });
@@ -34,20 +36,28 @@ void GrownCluster::Demand() {
 }
 
 void GrownCluster::Add(SimNode& joiner, const SimNode& contact) {
+  const auto ask = [&](HostId node) {
+    stranger_.AskToAdd(node, joiner.node_id(), joiner.peer_address());
+  };
+  if (run_.random.Chance(1, 3)) {
+    Insist(ask, [&] { return run_.log.IsMember(joiner.node_id()); });
+    joiner.StartAlone();
+    run_.Wait(static_cast<Time>(run_.random.Between(20, 5'000)) * kMillis);
+    Wipe(joiner);  // as its log advises
+  }
   joiner.Join(contact.peer_address());
   const auto is_voter = [&joiner](const state::Member& member) {
     return member.node_id == joiner.node_id() && member.role == state::MemberRole::kVoter;
   };
-  Insist([&](HostId node) { stranger_.AskToAdd(node, joiner.node_id(), joiner.peer_address()); },
-         [&] { return std::ranges::any_of(run_.log.reference().members(), is_voter); });
+  Insist(ask, [&] {
+    return !joiner.is_wiped() && std::ranges::any_of(run_.log.reference().members(), is_voter);
+  });
 }
 
 void GrownCluster::Wipe(SimNode& victim) {
   victim.Crash();
   LOCKD_CHECK(victim.DamageDisk(SimNode::Damage::kWiped), "the node has no log");
   run_.Wait(static_cast<Time>(run_.random.Between(20, 5'000)) * kMillis);
-  victim.Start();
-  run_.Wait(kSeconds);
 }
 
 void GrownCluster::Churn() {

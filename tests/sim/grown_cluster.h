@@ -1,5 +1,6 @@
 // GrownCluster: a cluster grows from one node, and a member restarts with an empty disk and its old
-// flags. If that is the first node, it founds a second cluster, which must serve no client.
+// flags. If that is the first node, it founds a second cluster, which must serve no client. Some new
+// members are first started without --join, and must be able to join with an empty disk afterwards.
 //
 // Threading: one thread.
 #ifndef LOCKD_TESTS_SIM_GROWN_CLUSTER_H_

@@ -152,7 +152,10 @@ void SimNode::MakeNode(storage::OpenedStorage opened) {
   node_options.peer_address = options_.peer_address;
   node_options.incarnation = opened.log.identity.incarnation;
   node_options.cluster_id = opened.log.identity.cluster_id;
-  if (options_.is_spare) {
+  if (options_.is_spare && contact_address_.empty()) {
+    node_options.bootstrap_members = {
+        {.node_id = options_.node_id, .peer_address = options_.peer_address}};
+  } else if (options_.is_spare) {
     node_options.joins = true;
     node_options.contact_address = contact_address_;
   } else {

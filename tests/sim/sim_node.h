@@ -91,6 +91,8 @@ class SimNode : public Host {
   void Start();
   // A spare is one no more: it asks at this peer address to be let in.
   void Join(std::string contact_address);
+  // Starts a spare by mistake without --join, as the only bootstrap member. Join() corrects that.
+  void StartAlone() { Join(""); }
   // Power off, or only the process; what the disk keeps is drawn from the swarm.
   void Crash();
   // The same within the next piece of work on a snapshot file; then it should be started again.

@@ -142,13 +142,7 @@ Verdict Formation::SetApplied(ClusterId cluster_id, const std::vector<state::Mem
     return true;
   });
   if (IsRemoved(self_)) return {Verdict::Kind::kRemoved, Removed(self_, cluster_id)};
-  const bool is_member = std::any_of(members_.begin(), members_.end(),
-                                     [this](const auto& m) { return m.node_id == self_; });
-  // One that joins reads what was before it.
-  if (!is_member && !joins_) {
-    return {Verdict::Kind::kFatal,
-            absl::StrCat("node ", self_, " is not a member of cluster ", cluster_id)};
-  }
+  // An added node first applies entries from before it was a member, whichever flags it has.
   const Incarnation own = RegisteredIncarnation(self_);
   if (!own.is_zero() && own != incarnation_) {
     return {Verdict::Kind::kFatal, DirectoryLost(self_, cluster_id)};

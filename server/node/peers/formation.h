@@ -14,9 +14,10 @@
 //      have a term took part in an interrupted attempt; this node may have voted in it before its
 //      directory was lost, so it starts above all their terms. (A lost acknowledgement would show:
 //      what was acknowledged by a majority is in some other member's log.)
-// A single bootstrap member forms after its founding delay. A node that was made to join a cluster
-// has no bootstrap members: for it only rule (a) counts. It is let in when an operator has added it
-// to the cluster; then the leader dials it, hears its incarnation, and registers it.
+// A single bootstrap member forms after its founding delay. Until it has, it answers no hello,
+// because the others would take it for the empty member that they expect. A node that was made to
+// join a cluster has no bootstrap members: for it only rule (a) counts. It is let in when an operator
+// has added it to the cluster; then the leader dials it, hears its incarnation, and registers it.
 //
 // Later the members change (member_changes.h), and not everybody knows so at the same time. Whom
 // this node deals with:
@@ -113,8 +114,10 @@ class Formation {
 
   // May this node vote, campaign and acknowledge?
   [[nodiscard]] bool participates() const { return participates_; }
-  // Returns true for a single bootstrap member until FoundAlone() ends its founding delay.
-  [[nodiscard]] bool delays_founding() const { return !participates_ && peers_.empty() && !joins_; }
+  // Returns true for a single bootstrap member until it has formed its cluster.
+  [[nodiscard]] bool is_forming_alone() const { return is_forming() && peers_.empty() && !joins_; }
+  // The same, but only until FoundAlone() ends its founding delay.
+  [[nodiscard]] bool delays_founding() const { return is_forming_alone() && !participates_; }
   void FoundAlone() { participates_ = true; }
   // Whether Raft messages of this peer count. Re-asked for each: the answer changes with what is
   // applied.

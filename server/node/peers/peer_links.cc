@@ -194,15 +194,17 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
     Refuse(id, pb::ERROR_CODE_IDENTITY, move.flaw);
     return;
   }
-  const Verdict verdict = formation_.OnHello(claim);
-  const bool is_of_other_cluster = claim.cluster_name == options_.cluster_name &&
-                                   !claim.cluster_id.is_zero() &&
-                                   claim.cluster_id != formation_.cluster_id();
-  // Every single node has the id 1 by default, so that id alone is no evidence.
-  if (is_of_other_cluster && hello.to_node_id() != 0 && !link.lacks_certificate &&
-      (options_.node_id != NodeId{1} || !claim.your_incarnation.is_zero())) {
+  if (hello.to_node_id() != 0 && !link.lacks_certificate && ShowsOtherCluster(claim)) {
     is_expected_elsewhere_ = true;
   }
+  if (formation_.is_forming_alone()) {
+    Refuse(id, pb::ERROR_CODE_IDENTITY,
+           absl::StrCat("node ", options_.node_id,
+                        " was started alone, without --join or --peers, and has formed no cluster; "
+                        "if this persists, see its log"));
+    return;
+  }
+  const Verdict verdict = formation_.OnHello(claim);
   // The answer comes before a refusal: it tells the other side what is wrong with it.
   if (!link.is_dialed && is_first) SayHello(id, link);
   switch (verdict.kind) {
@@ -238,6 +240,15 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
   for (const PeerLinkId other : move.others) {
     if (links_.contains(other)) Refuse(other, pb::ERROR_CODE_IDENTITY, move.flaw_of_others);
   }
+}
+
+// A node that has granted nothing yet loses nothing by waiting, so it needs less evidence.
+bool PeerLinks::ShowsOtherCluster(const PeerClaim& claim) const {
+  if (claim.cluster_name != options_.cluster_name) return false;
+  if (formation_.delays_founding()) return true;
+  // Every single node has the id 1 by default, so that id alone is no evidence.
+  return !claim.cluster_id.is_zero() && claim.cluster_id != formation_.cluster_id() &&
+         (options_.node_id != NodeId{1} || !claim.your_incarnation.is_zero());
 }
 
 PeerLinks::Move PeerLinks::JudgeMove(PeerLinkId id, const PeerClaim& claim) const {

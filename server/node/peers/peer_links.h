@@ -182,6 +182,8 @@ class PeerLinks {
   [[nodiscard]] std::optional<PeerMessage> ReadMessage(PeerLinkId id, const Link& link,
                                                        const FrameView& frame);
   void OnHello(PeerLinkId id, Link& link, const FrameView& frame);
+  // Returns true if a node that dials this one by its id counts it as a member of another cluster.
+  [[nodiscard]] bool ShowsOtherCluster(const PeerClaim& claim) const;
   // One data directory at two addresses: the node has moved, or there is a copy, as of a cloned
   // machine.
   struct Move {

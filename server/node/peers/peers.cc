@@ -163,6 +163,7 @@ void Peers::CheckIfStray() {
   const bool is_alone =
       formation_.delays_founding() ||
       (context_.is_serving && WasAlwaysAlone({.initial = options.bootstrap_members,
+                                              .current = context_.raft->configuration(),
                                               .last_id = context_.database->last_node_id()}));
   if (!is_alone) return;
   context_.is_stray = true;

@@ -51,7 +51,8 @@ std::string SoleVoterRefusal(NodeId self, const MemberHistory& members,
 }
 
 bool WasAlwaysAlone(const MemberHistory& members) {
-  return members.initial.size() == 1 && members.initial.front().node_id == members.last_id;
+  return members.initial.size() == 1 && members.initial.front().node_id == members.last_id &&
+         members.current.voters.size() == 1;
 }
 
 std::string StrayRefusal(NodeId self, bool has_join_flag) {
@@ -60,8 +61,10 @@ std::string StrayRefusal(NodeId self, bool has_join_flag) {
       has_join_flag
           ? "--join names a cluster. To join, start it with an empty data directory. To run "
             "alone, remove --join"
-          : "another cluster of this name dials it as a member. If --join is missing, start it "
-            "with --join and an empty data directory",
+          : "another cluster of this name dials it as a member. If it is unrelated, give it "
+            "another --peer-listen, or another --cluster-name and an empty data directory. If "
+            "--join is missing, start it with --join and an empty data directory, or with the "
+            "others' --peers if their cluster has not formed yet",
       ". A member that has lost its data must first be removed, and added with a new id "
       "(docs/operations/members.md)");
 }

@@ -259,7 +259,8 @@ std::optional<MemberChanges::Change> MemberChanges::Promotion() const {
     const state::Member* const member = MemberOf(id);
     const raft::Index match = raft.MatchIndexOf(id);
     // One that waits for a snapshot is behind by all of the state, however few entries that is.
-    const bool has_state = match + 1 >= raft.first_index();
+    // One that lacks the configuration may yet find that its flags do not fit, and exit.
+    const bool has_state = match + 1 >= raft.first_index() && match >= raft.configuration_index();
     const bool is_ready = member != nullptr && !member->incarnation.is_zero() &&
                           raft.HasHeardOf(id) && has_state &&
                           match + kCaughtUpEntries >= raft.last_index();

@@ -406,11 +406,11 @@ TEST(Formation, AJoinerReadsWhatWasBeforeIt) {
   Formation formation(options, EmptyLog());
   EXPECT_EQ(formation.SetApplied(kCluster, Members(true), NodeId{3}).kind, Kind::kAccepted);
   EXPECT_EQ(PeersOf(formation), (PeerIds{1, 2, 3}));
-  // One that does not join has no business there.
+  // It may have been given --peers instead of --join.
   NodeOptions member = Options();
   member.node_id = NodeId{4};
   EXPECT_EQ(Formation(member, SomeLog()).SetApplied(kCluster, Members(true), NodeId{3}).kind,
-            Kind::kFatal);
+            Kind::kAccepted);
 }
 
 TEST(Formation, HearsABoundedNumberOfStrangers) {

@@ -123,6 +123,42 @@ int Follower(NodeEnv& env) {
 
 // ---- Joining
 
+// Without a founding delay, or just after it, the node has no cluster id until its first writes end.
+TEST(Joining, ANodeThatFormsAClusterAloneIsNotRegistered) {
+  Cluster cluster(1);
+  NodeEnv& env = cluster.env;
+  Change(env, Add(2));
+  env.AddJoiner(2, 1);
+  NodeOptions& options = env.options(2);
+  options.joins = false;
+  options.contact_address.clear();
+  options.bootstrap_members = {{.node_id = NodeId{2}, .peer_address = options.peer_address}};
+  env.SetWriteMs(2, 500);
+  env.Start(2);
+  env.RunFor(5'000);
+  EXPECT_TRUE(env.node(1).database().members().back().incarnation.is_zero());
+  EXPECT_TRUE(env.Noted(2, "grants no locks"));
+}
+
+// Version 0.7.0 could admit a node whose directory says that it was started alone.
+TEST(Joining, AMemberThatWasFirstStartedAloneLeadsWithTheJoinFlag) {
+  Cluster cluster(1);
+  NodeEnv& env = cluster.env;
+  cluster.AddAndStart(2);
+  ASSERT_TRUE(AwaitVoters(env, {1, 2}));
+  env.Crash(2);
+  NodeOptions& options = env.options(2);
+  options.joins = false;
+  options.has_join_flag = true;
+  options.bootstrap_members = {{.node_id = NodeId{2}, .peer_address = options.peer_address}};
+  env.Start(2);
+  env.RunFor(3'000);
+  if (env.leader() == 1) env.Stop(1);
+  env.RunFor(1'000);
+  EXPECT_EQ(env.leader(), 2);
+  EXPECT_FALSE(env.Noted(2, "grants no locks"));
+}
+
 TEST(Join, AnAddedNodeIsALearnerAndBecomesAVoterByItself) {
   Cluster cluster(3);
   NodeEnv& env = cluster.env;
