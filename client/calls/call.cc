@@ -35,6 +35,12 @@ NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& optio
   if (!endpoint.empty()) {
     const absl::StatusOr<HostPort> address = ParseEndpoint(endpoint);
     reader.endpoints = {address.ok() ? address->ToString() : endpoint};  // else the dial fails
+    // A health check asks every node, so one that is down must not hold it up. A caller that has
+    // chosen a timeout knows how slow its nodes are.
+    const bool has_defaults =
+        options.timeout == ReadOptions().timeout &&
+        reader.connect_timeout_ms == client::FinderOptions().connect_timeout_ms;
+    if (has_defaults) reader.silence_ms = 2'000;
   }
   reader.timeout = client::Saturated(options.timeout);
   reader.any_node = options.stale || !endpoint.empty();

@@ -252,7 +252,7 @@ asio::awaitable<bool> NodeReader::Connect() {
   while (connection_ == nullptr && !is_cancelled_ && !IsMisconfigured()) {
     if (!is_searching_) SearchAgain("");  // The node that was found has closed the connection.
     finder_.OnTime(BootClock::Read());
-    if (options_.once && !troubles_.empty()) break;
+    if (options_.once && !troubles_.empty() && !finder_.IsAwaitingNode()) break;
     if (BootClock::now() >= deadline_) {
       finder_.NoteSilence();
       break;

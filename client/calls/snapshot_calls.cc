@@ -53,7 +53,8 @@ struct TakeSnapshotCall : NodeCall {
       request.set_index(*committed);
     }
     NodeReaderOptions to_node =
-        ReaderOptionsOf(call.shared(), {.timeout = options.take_timeout}, endpoint);
+        ReaderOptionsOf(call.shared(), {.timeout = options.timeout}, endpoint);
+    to_node.timeout = client::Saturated(options.take_timeout);
     to_node.expects_slow_reply = true;
     NodeReader& reader = call.NewReader(std::move(to_node));
     pb::TakeSnapshotReply reply;

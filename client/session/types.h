@@ -58,6 +58,8 @@ struct FinderOptions {
   std::string first_endpoint;          // if this is not an endpoint, a random one comes first
   Greeting greeting;
   int64_t connect_timeout_ms = 5'000;  // from the dial to the hello
+  // If set, it replaces that timeout until the node begins a TLS handshake.
+  std::optional<int64_t> silence_ms{};
   int64_t backoff_ms_min = 20;
   int64_t backoff_ms_max = 1'000;
   bool any_node = false;       // accept every node of the cluster, and ask for no relay

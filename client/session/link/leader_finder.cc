@@ -212,7 +212,8 @@ void LeaderFinder::StartClock(LocalTime now, OpenDial& dial) const {
 }
 
 int64_t LeaderFinder::LimitMs(const OpenDial& dial) const {
-  if (dial.slot == Slot::kLong || dial.is_awaited) return ConnectTimeoutMs();
+  if (dial.is_awaited) return ConnectTimeoutMs();
+  if (dial.slot == Slot::kLong) return options_.silence_ms.value_or(ConnectTimeoutMs());
   const int64_t searched_ms = (dial.began_at - search_began_at_) / kNanosPerMilli;
   return std::min(ConnectTimeoutMs(), std::clamp(searched_ms / 4, kRoundMs, kShortDialMsMax));
 }
@@ -274,6 +275,10 @@ void LeaderFinder::OnHandshake(LocalTime now, LinkId link, bool has_holds) {
   if (dial == nullptr || dial->is_kept() || (has_holds && !dial->is_awaited)) return;
   dial->is_awaited = true;
   dial->deadline = std::max(dial->deadline, AddMs(now, ConnectTimeoutMs()));
+}
+
+bool LeaderFinder::IsAwaitingNode() const {
+  return std::ranges::any_of(dials_, &OpenDial::is_awaited);
 }
 
 std::optional<LeaderFinder::Found> LeaderFinder::OnBytes(LocalTime now, LinkId link,

@@ -106,6 +106,8 @@ class LeaderFinder {
   bool Choose(LinkId link, absl::string_view address);
   // Records a timeout as the error of each address that is being dialled.
   void NoteSilence();
+  // Returns true while a dial waits for a node that has begun to answer.
+  [[nodiscard]] bool IsAwaitingNode() const;
 
   // Returns nullopt, and records the error of `address`, unless the frame is a valid hello.
   [[nodiscard]] std::optional<NodeHello> ReadHello(const std::string& address,

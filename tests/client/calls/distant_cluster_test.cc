@@ -4,7 +4,9 @@
 #include <boost/asio/io_context.hpp>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include <lockd/client.h>
@@ -96,6 +98,59 @@ TEST_F(DistantCluster, ANearbyWatchLeavesASilentNodeSoon) {
   cluster_.SetUnreachable(true);
   EXPECT_TRUE(cluster_.AdvanceUntil([&] { return environment_.dials() > dials; }, 1'500ms));
   cluster_.Advance(20s);  // until the call has failed
+}
+
+// Calls to one node that the caller names.
+class NamedNode : public DistantCluster {
+ protected:
+  // Returns the simulated seconds until the call that `start` makes has failed.
+  template <typename Start>
+  int64_t SecondsToFail(Start start) {
+    const BootClock::time_point began = BootClock::now();
+    std::optional<BootClock::duration> taken;
+    start([&](const auto& result) {
+      EXPECT_TRUE(absl::IsUnavailable(result.status())) << result.status();
+      taken = BootClock::now() - began;
+    });
+    cluster_.AdvanceUntil([&] { return taken.has_value(); });
+    return taken.value_or(1h) / 1s;
+  }
+
+  const std::string node_ = client_.endpoints()[0];
+};
+
+TEST_F(NamedNode, IsGivenUpAfterTwoSecondsOfSilence) {
+  cluster_.DelayAnswers(1min);
+  for (const bool is_off : {false, true}) {
+    cluster_.SetUnreachable(is_off);
+    EXPECT_EQ(SecondsToFail([&](auto done) { client_.GetStatus(node_, {}, done); }), 2);
+    EXPECT_EQ(SecondsToFail([&](auto done) { client_.TakeSnapshot(node_, {.stale = true}, done); }),
+              2);
+  }
+}
+
+TEST_F(NamedNode, GetsTheConnectTimeoutIfTheCallerHasSetATimeout) {
+  cluster_.SetUnreachable(true);
+  EXPECT_EQ(SecondsToFail([&](auto done) { client_.GetStatus(node_, {.timeout = 4s}, done); }), 4);
+  EXPECT_EQ(SecondsToFail([&](auto done) { client_.GetStatus(node_, {.timeout = 1min}, done); }),
+            5);
+  const SnapshotOptions patient{.stale = true, .timeout = 1min};
+  EXPECT_EQ(SecondsToFail([&](auto done) { client_.TakeSnapshot(node_, patient, done); }), 5);
+  ClientOptions options = cluster_.client_options();
+  options.connect_timeout = 3s;
+  Client client(context_, options);
+  EXPECT_EQ(SecondsToFail([&](auto done) { client.GetStatus(node_, {}, done); }), 3);
+}
+
+TEST_F(NamedNode, ASnapshotThatNeedsTheLeaderOutlastsThreeSecondsOfSilence) {
+  cluster_.SetUnreachable(true);
+  std::optional<absl::Status> status;
+  client_.TakeSnapshot(node_, {}, [&](const auto& snapshot) { status = snapshot.status(); });
+  cluster_.Advance(3s);
+  cluster_.SetUnreachable(false);
+  cluster_.AdvanceUntil([&] { return status.has_value(); });
+  // This is the reply of a node without a disk.
+  EXPECT_EQ(status.value_or(absl::OkStatus()).code(), absl::StatusCode::kResourceExhausted);
 }
 
 }  // namespace
