@@ -93,7 +93,10 @@ milliseconds Acquirer::TimeLeft() const {
 }
 
 void Acquirer::Wait() {
-  if (!lock_.quiet) internal::Internals::SharedOf(client_)->waits->set_on_outage(PrintMessage);
+  // With --json, scripts parse stderr.
+  if (lock_.verbose || (!lock_.quiet && !arguments_.json)) {
+    internal::Internals::SharedOf(client_)->waits->set_on_outage(PrintMessage);
+  }
   LockRequest request{.claims = lock_.claims,
                       .options = lock_.acquire,
                       .value = lock_.value,

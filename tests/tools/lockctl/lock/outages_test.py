@@ -1,6 +1,7 @@
 """With default flags, a job survives a short silence, and the lock of a dead job passes on soon and not too soon."""
 import contextlib
 import ctypes
+import json
 import os
 import signal
 import time
@@ -41,6 +42,24 @@ class OutagesTest(LockctlTest):
             if not errors or outage < 3.7:  # Otherwise a slow disk or machine has made the silence longer.
                 break
         self.assertEqual(errors, [], f"after an outage of {outage:.1f} s")
+
+    def test_a_wait_reports_a_long_outage_unless_a_script_reads_its_errors(self):
+        blocker = self.hold("a", "b")
+        commands = ("lock a {} -- true", "elect a --value=v {} -- true", "once a --every=1h --wait=10m {} -- true")
+        as_json, quiet = ([self.start(*command.format(" ".join((*STEADY, flag))).split()) for command in commands]
+                          for flag in ("--json", "--quiet"))
+        lease = self.start("acquire", "b", "--ttl=2m", "--lease-file=lease", "--json")
+        talkative = [self.start("lock", "a", *STEADY, *flags, "--", "true") for flags in ((), ("--json", "--verbose"))]
+        self.await_waiters(9)
+        self.cluster.kill(0)
+        for waiter in talkative:
+            waiter.expect("still waiting for the cluster")
+        time.sleep(2)  # The others would have printed it by now.
+        self.assertEqual([waiter.err for waiter in (*as_json, *quiet)], [""] * 6)
+        self.assertNotIn("still waiting", lease.err)
+        self.cluster.start(0)
+        blocker.close_input()
+        self.assertIn("token", json.loads(as_json[0].exits(0).err))
 
     def seconds_until_the_next_holder(self, name, victim):
         began = time.monotonic()
