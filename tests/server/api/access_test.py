@@ -28,6 +28,10 @@ class Access(ApiTest):
         self.assertTrue(eventually(lines), self.cluster.audit(event))
         return lines()
 
+    def await_closes(self):
+        """Waits until the leader has seen the close of each connection, which counts towards a quota until then."""
+        self.expect_soon(lambda: self.cluster.metric(self.order[0], "api_connections"), 0)
+
     def test_certificates_and_access_tokens_identify_the_caller(self):
         self.start("--audit-grants=on")
         for who in ("billing-1", "billing-cron"):
@@ -139,6 +143,7 @@ class Access(ApiTest):
             self.expect_soon(lambda: admin.queue("billing/1"), [])
         caller = self.at_leader_and_follower("billing-2")[0]
         grant = caller.hold(name="billing/2")
+        self.await_closes()
         for count in (1, 2):
             caller.start_wait(name="billing/1")
             self.expect_soon(lambda: len(admin.queue("billing/1")), count)
@@ -150,6 +155,7 @@ class Access(ApiTest):
         self.start(policy='[[quota]]\nwho = ["billing-2"]\nconnections = 1\n')
         caller = self.at_leader_and_follower("billing-2")[0]
         grant = caller.hold(name="billing/1")
+        self.await_closes()
         admin = self.caller(self.cluster, self.order[0], "admin")
         caller.start_wait(name="billing/1")  # It uses up the quota.
         self.expect_soon(lambda: len(admin.queue("billing/1")), 1)
