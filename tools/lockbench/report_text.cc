@@ -195,9 +195,10 @@ std::string Explain(Limit limit, const Arguments& arguments, const Measurement& 
       return "lockbench was the limit: it lacked CPU time; give it a core of its own, or run "
              "several";
     case Limit::kTtl:
-      return absl::StrCat("the TTL was the limit: a pause of the cluster outlasted ",
+      return absl::StrCat("the TTL was the limit: ", measurement.lost_sessions,
+                          " sessions were not renewed within ",
                           FormatDurationMs(arguments.client.session.ttl.count()),
-                          "; raise --ttl, or shorten the pause");
+                          "; raise --ttl to twice the longest pause, or shorten the pause");
     case Limit::kPolicy:
       return "the policy denied requests; pass a --prefix that this principal may lock";
     default:

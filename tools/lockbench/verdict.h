@@ -21,7 +21,7 @@ enum class Limit : uint8_t {
   kQueues,     // Requests waited for each other, although no single name is saturated.
   kClients,    // lockbench had too few logical clients.
   kLockbench,  // lockbench had too little CPU time.
-  kTtl,        // A pause outlasted the TTL of the sessions.
+  kTtl,        // Sessions were not renewed within their TTL.
   kPolicy,     // It denied requests.
 };
 [[nodiscard]] const char* NameOf(Limit limit);

@@ -512,6 +512,15 @@ TEST(LockbenchVerdict, DoesNotBlameTheClusterForItsOwnLackOfCpu) {
   EXPECT_EQ(LimitOfRate(arguments, busy), Limit::kLockbench);
 }
 
+// A session is renewed after a third of its TTL, so a pause of 7 s can end one of 10 s.
+TEST(LockbenchVerdict, ClaimsNoLengthForThePauseThatEndedSessions) {
+  const Arguments arguments = Parsed({"--rate", "100"});
+  Measurement run = RunOf(arguments, 700);
+  run.lost_sessions = 3;
+  EXPECT_THAT(RateVerdict(arguments, run),
+              HasSubstr("the TTL was the limit: 3 sessions were not renewed within 10s;"));
+}
+
 TEST(LockbenchVerdict, DoesNotBlameTheClusterForAPolicy) {
   const Arguments arguments = Parsed({"--rate", "1000"});
   Measurement denied = RunOf(arguments, 10'000);
