@@ -6,7 +6,7 @@ lockd_library(lockd_lockbench
           load/sessions.cc load/thread_load.cc measure/node_poll.cc
           load/key_chooser.cc load/schedule.cc load/zipf.cc measure/key_ledger.cc
           measure/measurement.cc measure/meter.cc measure/node_changes.cc measure/timeline.cc
-  DEPS lockd_cli absl::str_format nlohmann_json::nlohmann_json)
+  DEPS lockd_cli absl::int128 absl::str_format nlohmann_json::nlohmann_json)
 target_compile_definitions(lockd_lockbench PRIVATE LOCKD_VERSION="${PROJECT_VERSION}")
 target_compile_options(lockd_lockbench PRIVATE $<$<BOOL:${LOCKD_SANITIZE}>:-O0>)  # It measures nothing with sanitizers.
 

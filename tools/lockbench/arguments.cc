@@ -30,7 +30,7 @@ uint64_t DefaultKeys(const Arguments& arguments) {
 
 // Each hold occupies a client, and twice their mean number covers random arrivals.
 uint64_t DefaultClientsOfOpenLoop(const Arguments& arguments, IsGiven is_given) {
-  const double holds = static_cast<double>(arguments.rate) * arguments.MeanHoldSeconds();
+  const double holds = arguments.rate * arguments.MeanHoldSeconds();
   uint64_t clients = std::min(kSpareClients + static_cast<uint64_t>(2 * holds), kInFlightMax);
   if (is_given("--keys") && !Competes(arguments.workload)) {
     clients = std::min(clients, arguments.keys / arguments.locks_per_request);

@@ -67,7 +67,7 @@ struct Arguments {
   uint64_t locks_per_request = 1;
   std::chrono::milliseconds hold_min{0};  // Holds are uniformly distributed up to `hold_max`.
   std::chrono::milliseconds hold_max{0};
-  uint64_t rate = 0;  // cycles per second, or 0 for a closed loop
+  double rate = 0;  // cycles per second, or 0 for a closed loop
   bool has_random_arrivals = false;
   std::chrono::milliseconds backlog{5'000};
   uint64_t seconds = 10;

@@ -21,6 +21,7 @@ namespace {
 
 constexpr uint64_t kConnectionsMax = 10'000;
 constexpr uint64_t kThreadsMax = 1'024;
+constexpr double kRateMin = 0.001;
 constexpr uint64_t kRateMax = 10'000'000;
 constexpr uint64_t kSecondsMax = 24 * 3'600;
 constexpr uint64_t kHeldMax = 10'000'000;
@@ -114,6 +115,12 @@ std::string TakeZipf(const std::string& text, double* zipf) {
                       kZipfMax);
 }
 
+std::string TakeRate(const std::string& text, double* rate) {
+  if (absl::SimpleAtod(text, rate) && *rate >= kRateMin && *rate <= kRateMax) return "";
+  return absl::StrCat("\"", EscapeName(text), "\" is not a rate; allowed: ", kRateMin, "..",
+                      kRateMax);
+}
+
 std::string TakeHold(const std::string& text, Arguments& arguments) {
   const size_t dots = text.find("..");
   const std::string longest = dots == std::string::npos ? text : text.substr(dots + 2);
@@ -187,9 +194,12 @@ void AddLoadFlags(CLI::App& app, Arguments& arguments) {
                 "number of sessions, each with its own connection; those beyond --in-flight stay "
                 "idle; default the smaller of 8 and --in-flight, 1 with --threads or if cached, "
                 "and 300 if idle");
-  cli::AddCount(app, "--rate", &arguments.rate, 1, kRateMax,
-                "start this many cycles per second (open loop), and measure latency from when each "
-                "was due");
+  cli::AddText(
+      app, "--rate", "N",
+      absl::StrCat("start this many cycles per second (open loop), such as 200 or 0.2, and "
+                   "measure latency from when each was due (",
+                   kRateMin, "..", kRateMax, ")"),
+      [&](const std::string& text) { return TakeRate(text, &arguments.rate); });
   cli::AddText(
       app, "--arrivals", "KIND",
       "with --rate, even (default): at equal intervals; random: independently, as a "

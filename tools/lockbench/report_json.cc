@@ -101,7 +101,9 @@ Json TimelineJson(const Arguments& arguments, const TimelineRecord& timeline) {
 
 Json OpenLoopJson(const Arguments& arguments, const Measurement& measurement) {
   const Limit limit = LimitOfRate(arguments, measurement);
-  return {{"rate_per_s", arguments.rate},
+  // Programs may read a whole rate as an integer.
+  const bool is_whole = std::floor(arguments.rate) == arguments.rate;
+  return {{"rate_per_s", is_whole ? Json(std::llround(arguments.rate)) : Json(arguments.rate)},
           {"arrivals", arguments.has_random_arrivals ? "random" : "even"},
           {"kept", limit == Limit::kNone},
           {"limit", limit == Limit::kNone ? Json(nullptr) : Json(NameOf(limit))},
@@ -145,13 +147,14 @@ void AddDetails(const Arguments& arguments, const Measurement& measurement, Json
 Json ToJson(const Arguments& arguments, const Measurement& measurement) {
   const ServerCost& server = measurement.server;
   const std::optional<SnapshotMeasurement>& snapshot = measurement.snapshot;
+  const double cycles_per_s = measurement.CyclesPerSecond();
   Json json = {{"target", "lockd"},
                {"workload", std::string(ToString(arguments.workload))},
                {"connections", arguments.connections},
                {"in_flight", arguments.in_flight},
                {"keys", arguments.keys},
                {"seconds", arguments.seconds},
-               {"cycles_per_s", Rounded(measurement.CyclesPerSecond(), 1)},
+               {"cycles_per_s", Rounded(cycles_per_s, cycles_per_s < 10 ? 3 : 1)},
                {"errors", measurement.errors},
                {"acquire_us", ToJson(measurement.acquire)},
                {"release_us",

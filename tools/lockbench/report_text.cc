@@ -61,8 +61,10 @@ std::string Title(const Arguments& arguments, const Measurement& measurement) {
 }
 
 std::string Counts(const Arguments& arguments, const Measurement& measurement) {
-  std::string text = absl::StrFormat("cycles     %.0f/s, %d errors", measurement.CyclesPerSecond(),
-                                     measurement.errors);
+  const double per_s = measurement.CyclesPerSecond();
+  std::string text = per_s < 10 ? absl::StrFormat("cycles     %.2g/s", per_s)
+                                : absl::StrFormat("cycles     %.0f/s", per_s);
+  absl::StrAppend(&text, ", ", measurement.errors, " errors");
   if (measurement.lost_locks > 0) {
     absl::StrAppend(&text, ", including ", measurement.lost_locks, " lost locks with a TTL of ",
                     FormatDurationMs(arguments.client.session.ttl.count()));
@@ -250,14 +252,14 @@ std::string RateVerdict(const Arguments& arguments, const Measurement& measureme
   const Limit limit = LimitOfRate(arguments, measurement);
   if (limit != Limit::kNone) {
     return absl::StrFormat(
-        "the rate of %d/s was NOT kept: of %d requests, %d were granted and %d dropped\n  %s\n",
+        "the rate of %.10g/s was NOT kept: of %d requests, %d were granted and %d dropped\n  %s\n",
         arguments.rate, measurement.schedule.due, measurement.grants, measurement.schedule.dropped,
         Explain(limit, arguments, measurement));
   }
   const std::string load = absl::StrFormat("; the busiest name is busy about %.0f%% of the time",
                                            100 * BusiestNameLoad(arguments, measurement));
-  return absl::StrCat("the rate of ", arguments.rate, "/s was kept",
-                      Competes(arguments.workload) ? load : "", "\n");
+  return absl::StrFormat("the rate of %.10g/s was kept%s\n", arguments.rate,
+                         Competes(arguments.workload) ? load : "");
 }
 
 std::string CheckVerdict(const Arguments& arguments, const Measurement& measurement) {

@@ -24,11 +24,11 @@ double CommitSeconds(const Measurement& measurement) {
 double MissingGrants(const Arguments& arguments, const Measurement& measurement) {
   const auto due = static_cast<double>(measurement.schedule.due);
   // The newest requests are still in flight at the end.
-  const double in_flight = std::max(due / 100, static_cast<double>(arguments.rate) * 0.05) + 1;
+  const double in_flight = std::max(due / 100, arguments.rate * 0.05) + 1;
   // Unless a name is saturated, the queues fill up to a steady length, which is at most that of M/M/1
   // queues. They vary by chance, by less than the count of arrivals does.
   const double load = BusiestNameLoad(arguments, measurement);
-  const double holders = static_cast<double>(arguments.rate) * arguments.MeanHoldSeconds();
+  const double holders = arguments.rate * arguments.MeanHoldSeconds();
   const double steady = load < 1 ? holders * load / (1 - load) : 0;
   const double queued =
       std::min(static_cast<double>(measurement.open.queued), steady + 3 * std::sqrt(due));
@@ -42,7 +42,7 @@ double MissingGrants(const Arguments& arguments, const Measurement& measurement)
 bool LacksClients(const Arguments& arguments, const Measurement& measurement) {
   const double hold = arguments.MeanHoldSeconds();
   const double commits = 2 * CommitSeconds(measurement);
-  const double needed = static_cast<double>(arguments.rate) * (hold + commits);
+  const double needed = arguments.rate * (hold + commits);
   const double cores =
       measurement.server.cpu_s_per_1000.value_or(1'000) * measurement.CyclesPerSecond() / 1'000;
   return needed > 0.9 * static_cast<double>(arguments.in_flight) &&
@@ -66,7 +66,7 @@ double BusiestNameLoad(const Arguments& arguments, const Measurement& measuremen
           : names / static_cast<double>(arguments.keys);
   // Each writer takes a turn, and so do all the readers that have queued directly before it.
   const double writers = 1 - static_cast<double>(arguments.readers_percent) / 100;
-  const double turns = static_cast<double>(arguments.rate) * share * writers * (2 - writers);
+  const double turns = arguments.rate * share * writers * (2 - writers);
   return turns * (arguments.MeanHoldSeconds() + CommitSeconds(measurement));
 }
 
@@ -84,7 +84,7 @@ Limit LimitOfRate(const Arguments& arguments, const Measurement& measurement) {
   const double stalled_s = std::chrono::duration<double>(measurement.client_stalled).count();
   const double lost = std::max({missing, static_cast<double>(measurement.schedule.dropped), 1.0});
   if (measurement.client_cpu_s > 0.9 * measurement.elapsed_s ||
-      lost <= 2 * stalled_s * static_cast<double>(arguments.rate)) {
+      lost <= 2 * stalled_s * arguments.rate) {
     return Limit::kLockbench;
   }
   if (measurement.lost_sessions > 0) return Limit::kTtl;

@@ -51,6 +51,17 @@ TEST(Schedule, DoesNotDriftWhenStepsAreNoWholeNanoseconds) {
   EXPECT_EQ(schedule.next(), 1'000s);
 }
 
+TEST(Schedule, TheRateMayBeAFraction) {
+  for (const auto& [rate, step] : {std::pair{0.001, 1'000'000ms}, {0.2, 5'000ms}, {2.5, 400ms}}) {
+    Schedule schedule(rate, 1s);
+    for (uint64_t taken = 0; taken < 1'000; ++taken) {
+      const Schedule::Time due = step * static_cast<int64_t>(taken);
+      ASSERT_EQ(schedule.CountsAt(due - 1ns).due, taken);
+      ASSERT_EQ(schedule.Take(due), due);
+    }
+  }
+}
+
 TEST(Schedule, LastsForADayAtTheHighestRate) {
   Schedule schedule(10'000'000, 1s);
   EXPECT_EQ(schedule.Take(24h), 24h - 1s);

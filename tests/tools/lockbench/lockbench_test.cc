@@ -137,7 +137,9 @@ TEST(LockbenchCommandLine, MistakesAreExplainedInOneLine) {
       {{"--held", "20000000"}, {"--held", "0..10000000"}},
       {{"--endpoints", "a:"}, {"--endpoints", "\"a:\""}},
       {{"extra"}, {"extra", "lockbench --help"}},
-      {{"--rate", "0"}, {"--rate", "1..10000000"}},
+      {{"--rate", "0"}, {"--rate", "0.001..10000000"}},
+      {{"--rate", "nan"}, {"--rate", "\"nan\"", "0.001..10000000"}},
+      {{"--rate", "10000000.5"}, {"--rate", "0.001..10000000"}},
       {{"--zipf", "nan"}, {"--zipf", "\"nan\"", "0.01..4"}},
       {{"--zipf", "5"}, {"--zipf", "0.01..4"}},
       {{"--readers", "101"}, {"--readers", "0..100"}},
@@ -445,6 +447,25 @@ TEST(LockbenchReport, SaysWhetherTheRateWasKept) {
   }
 }
 
+TEST(LockbenchReport, ShowsTheRateAsItWasGiven) {
+  for (const char* const rate : {"0.001", "0.0167", "0.2", "2.5", "200", "1234567", "10000000"}) {
+    const Arguments arguments = Parsed({"--rate", rate});
+    EXPECT_EQ(ToJson(arguments, Measurement())["open_loop"]["rate_per_s"].dump(), rate);
+    Measurement run;
+    for (run.grants = 0; run.grants < 2; ++run.grants) {
+      EXPECT_THAT(RateVerdict(arguments, run), HasSubstr(absl::StrCat("rate of ", rate, "/s was")));
+    }
+  }
+}
+
+TEST(LockbenchReport, ALowRateOfCyclesIsNotRoundedToZero) {
+  Measurement run;
+  run.elapsed_s = 100;
+  run.release.count = 2;
+  EXPECT_THAT(ToText(Arguments(), run), HasSubstr("cycles     0.02/s"));
+  EXPECT_EQ(ToJson(Arguments(), run)["cycles_per_s"], 0.02);
+}
+
 TEST(LockbenchReport, LatenciesHaveReadableUnits) {
   const std::pair<int64_t, const char*> rows[] = {
       {0, "0 us"},         {999, "999 us"},     {1'000, "1.00 ms"},    {9'996, "10.0 ms"},
@@ -454,11 +475,11 @@ TEST(LockbenchReport, LatenciesHaveReadableUnits) {
 
 // ---- Verdicts
 
-// Returns ten seconds of an open loop, with commits of 1 ms.
+// Returns a run of an open loop, with commits of 1 ms.
 Measurement RunOf(const Arguments& arguments, uint64_t missing, uint64_t queued = 0) {
   Measurement run;
-  run.elapsed_s = 10;
-  run.schedule.due = 10 * arguments.rate;
+  run.elapsed_s = static_cast<double>(arguments.seconds);
+  run.schedule.due = static_cast<uint64_t>(run.elapsed_s * arguments.rate);
   run.grants = run.release.count = run.schedule.due - missing;
   run.release.p50_us = 1'000;
   run.open = {.count = missing, .queued = queued};

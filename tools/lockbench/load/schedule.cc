@@ -3,25 +3,33 @@
 #include <algorithm>
 #include <cmath>
 
+#include "absl/numeric/int128.h"
 #include "tools/lockbench/load/zipf.h"
 
 namespace lockd::lockbench {
 namespace {
 
-// Whole seconds are computed separately, because cycles times nanoseconds would overflow.
-constexpr uint64_t kNsPerSecond = 1'000'000'000;
+// The schedule counts whole cycles in a period of a million seconds, so that next and DueBy agree
+// to the nanosecond.
+constexpr uint64_t kPeriodSeconds = 1'000'000;
+constexpr uint64_t kPeriodNs = kPeriodSeconds * 1'000'000'000;
+
+absl::uint128 CyclesPerPeriod(double rate) {
+  return std::llround(rate * kPeriodSeconds);
+}
 
 }  // namespace
 
 Schedule::Time Schedule::next() const {
-  const uint64_t rest_ns = (next_ % rate_ * kNsPerSecond + rate_ - 1) / rate_;
-  return Time(static_cast<int64_t>(next_ / rate_ * kNsPerSecond + rest_ns)) + shift();
+  const absl::uint128 cycles = CyclesPerPeriod(rate_);
+  const absl::uint128 ns = (absl::uint128(next_) * kPeriodNs + cycles - 1) / cycles;
+  return Time(static_cast<int64_t>(ns)) + shift();
 }
 
 uint64_t Schedule::DueBy(Time time) const {
   if (time < shift()) return 0;
   const auto ns = static_cast<uint64_t>((time - shift()).count());
-  return ns / kNsPerSecond * rate_ + ns % kNsPerSecond * rate_ / kNsPerSecond + 1;
+  return static_cast<uint64_t>(ns * CyclesPerPeriod(rate_) / kPeriodNs) + 1;
 }
 
 uint64_t Schedule::TooOldAt(Time now) const {
@@ -38,7 +46,7 @@ std::optional<Schedule::Time> Schedule::Take(Time now) {
   ++next_;
   if (random_.has_value()) {
     const double intervals = -std::log1p(-UniformDraw(*random_));
-    shift_ += std::chrono::duration<double>((intervals - 1) / static_cast<double>(rate_));
+    shift_ += std::chrono::duration<double>((intervals - 1) / rate_);
   }
   return due;
 }

@@ -30,7 +30,7 @@ class Schedule {
   using Time = std::chrono::nanoseconds;
 
   // With `random`, the cycles arrive as a Poisson process.
-  Schedule(uint64_t rate, Time backlog, std::optional<Random> random = std::nullopt)
+  Schedule(double rate, Time backlog, std::optional<Random> random = std::nullopt)
       : rate_(rate), backlog_(backlog), random_(random) {}
 
   // Forgets the backlog and the counts. The next cycle is due at time zero.
@@ -48,7 +48,7 @@ class Schedule {
   [[nodiscard]] uint64_t DueBy(Time time) const;
   [[nodiscard]] uint64_t TooOldAt(Time now) const;
 
-  uint64_t rate_;
+  double rate_;
   Time backlog_;
   std::optional<Random> random_;
   std::chrono::duration<double, std::nano> shift_{0};

@@ -57,7 +57,7 @@ void Cycles::OnDone(uint32_t client) {
 PacedCycles::PacedCycles(Driver& driver, uint64_t rate, uint64_t first_key)
     : Load(driver),
       start_ns_(NowNs()),
-      schedule_(rate, /*backlog=*/std::chrono::hours(1)),
+      schedule_(static_cast<double>(rate), /*backlog=*/std::chrono::hours(1)),
       keys_(began_ns_.size()),
       is_holding_(began_ns_.size()),
       next_key_(first_key) {
