@@ -26,12 +26,13 @@ double MissingGrants(const Arguments& arguments, const Measurement& measurement)
   // The newest requests are still in flight at the end.
   const double in_flight = std::max(due / 100, arguments.rate * 0.05) + 1;
   // Unless a name is saturated, the queues fill up to a steady length, which is at most that of M/M/1
-  // queues. They vary by chance, by less than the count of arrivals does.
+  // queues. They vary by chance, by less than the count of arrivals does. The load is only an
+  // estimate, and that length has no bound near saturation, so a tenth of the requests is the most.
   const double load = BusiestNameLoad(arguments, measurement);
   const double holders = arguments.rate * arguments.MeanHoldSeconds();
   const double steady = load < 1 ? holders * load / (1 - load) : 0;
-  const double queued =
-      std::min(static_cast<double>(measurement.open.queued), steady + 3 * std::sqrt(due));
+  const double queued = std::min(
+      {static_cast<double>(measurement.open.queued), steady + 3 * std::sqrt(due), due / 10});
   // A pause at the very end is no worse than an earlier one, if the cluster has recovered.
   const uint64_t least = measurement.final_read.ok() ? measurement.least_shortfall : UINT64_MAX;
   const double shortfall = due - static_cast<double>(measurement.grants);

@@ -501,9 +501,15 @@ TEST(LockbenchVerdict, NamesWhatLimitedTheRate) {
       {"--rate 5000 --in-flight 1", 45'000, 0, Limit::kClients},
       {"--rate 1000000", 8'000'000, 0, Limit::kCluster},
       // A queue can be long by chance, but only while its name passes on.
-      {"--rate 7 --hold 100ms --workload contended", 10, 10, Limit::kNone},
-      {"--rate 7 --hold 100ms --workload contended", 10, 0, Limit::kCluster},
-      {"--rate 150 --hold 5s --workload contended --keys 1000", 775, 775, Limit::kNone},
+      {"--rate 7 --hold 100ms --workload contended --seconds 20", 10, 10, Limit::kNone},
+      {"--rate 7 --hold 100ms --workload contended --seconds 20", 10, 0, Limit::kCluster},
+      {"--rate 150 --hold 5s --workload contended --keys 1000 --seconds 60", 775, 775,
+       Limit::kNone},
+      // Pauses of the cluster, or the longest of several readers, make these queues grow without end.
+      {"--rate 4 --hold 200ms --workload contended --seconds 30", 32, 32, Limit::kQueues},
+      {"--rate 5 --hold 50ms..2s --readers 90 --seconds 60", 66, 66, Limit::kQueues},
+      // This run is too short to tell such a queue from one that is still filling.
+      {"--rate 150 --hold 5s --workload contended --keys 1000", 775, 775, Limit::kQueues},
       {"--rate 500 --hold 50ms --zipf 0.99", 1'500, 1'000, Limit::kName},
       {"--rate 100 --hold 5s --zipf 0.99 --keys 100000", 250, 250, Limit::kName},
       {"--rate 1000 --hold 1s --zipf 0.5 --keys 100000", 6, 6, Limit::kName},  // under 1% of all
