@@ -199,14 +199,26 @@ job_fencing() {
     MySqlTest MySqlOrmTest S3Test PgBouncerPausesTest
 }
 
-# Tests against the real programs of version 0.2.0. In the default job, a lower feature level stands in for them.
-job_upgrades() {
-  local source=$root/build/ci/0.2.0
-  build_programs
+# The release from which users upgrade to today's version. "Releasing" in CONTRIBUTING.md says when it changes.
+previous_release=4c4222b
+
+# build_release COMMIT: unpacks that commit into build/ci/COMMIT, and builds its lockd and lockctl there.
+build_release() {
+  local source=$root/build/ci/$1
+  git cat-file -e "$1^{commit}" || die 2 "the commit $1 is missing; in a shallow clone, run git fetch --unshallow"
   mkdir -p "$source"
-  git archive 0b1cdbd | tar -x -C "$source"
+  git archive "$1" | tar -x -C "$source"
   (cd "$source" && tools/install_packages build && build_preset release lockd lockctl)
-  export LOCKD_RELEASED_BIN=$source/build/release/bin
+}
+
+# Tests against the real programs of the previous release, and of version 0.2.0. In the default job, a lower feature level
+# stands in for older nodes.
+job_upgrades() {
+  build_release $previous_release
+  build_release 0b1cdbd
+  build_programs
+  LOCKD_PREVIOUS_TREE=$root/build/ci/$previous_release python_test tests/e2e/rolling_upgrade_test.py
+  export LOCKD_RELEASED_BIN=$root/build/ci/0b1cdbd/build/release/bin
   tests release -R '^(e2e/large_policy|e2e/repair|tools/lease)$'
   python_test tests/e2e/released_nodes_test.py
 }

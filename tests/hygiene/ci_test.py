@@ -158,6 +158,12 @@ class Ci(unittest.TestCase):
             for action in caches:
                 self.assertEqual(steps[f"actions/cache/{action}"]["with"]["path"], job["env"]["CCACHE_DIR"])
 
+    def test_upgrades_start_from_the_last_pinned_release_and_have_its_history(self):
+        pinned = re.findall(r"(?m)^\| `(\w+)` \|", (ROOT / "tests/client/compat/README.md").read_text())
+        self.assertEqual(re.findall(r"(?m)^previous_release=(\w+)$", (ROOT / ".ci/jobs.sh").read_text()), pinned[-1:])
+        [checkout] = (step for step in workflow("ci")["run"]["steps"] if step.get("uses", "").startswith("actions/checkout"))
+        self.assertEqual(checkout["with"]["fetch-depth"], 0)
+
     def test_a_release_refuses_a_tag_that_is_not_the_version(self):
         [check] = [step["run"] for step in workflow("release")["build"]["steps"] if step.get("name") == "Check the tag"]
         version = re.search(r"project\(lockd VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]

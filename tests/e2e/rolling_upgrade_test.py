@@ -1,0 +1,189 @@
+"""Rolls three nodes with TLS from the previous release to today's version and back, under clients of both.
+
+LOCKD_PREVIOUS_TREE is the source of that release, with its programs in build/release. `.ci/run --full upgrades` runs it.
+"""
+import os
+
+PREVIOUS_TREE = os.environ["LOCKD_PREVIOUS_TREE"]  # Importing `nodes` removes the variable.
+
+import collections
+import concurrent.futures
+import contextlib
+import itertools
+import json
+import subprocess
+import threading
+import unittest
+from pathlib import Path
+from typing import NamedTuple
+
+from nodes import BIN, TIMEOUT, SecureCluster, eventually
+
+
+class Version(NamedTuple):
+    name: str
+    programs: Path
+    python: Path
+
+
+OLD = Version("old", Path(PREVIOUS_TREE) / "build/release/bin", Path(PREVIOUS_TREE) / "client/python")
+NEW = Version("new", BIN, Path(__file__).resolve().parents[2] / "client/python")
+CLIENTS = list(itertools.product((OLD, NEW), ("lockctl", "python")))
+
+# The work of every holder. It lasts until its input is closed, and notes its start and end in the journal of its lock.
+WORK = 'echo "start $OWNER $LOCKD_TOKEN $LOCKD_PREVIOUS" >>$JOURNAL; cat; sleep 0.02; echo "end $OWNER" >>$JOURNAL'
+PYTHON_HOLDER = """import lockd, os, subprocess, sys
+with lockd.Client(owner=os.environ["OWNER"], ttl=60, timeout=30) as client, client.lock(sys.argv[1]) as lock:
+    os.environ.update(LOCKD_TOKEN=str(lock.token), LOCKD_PREVIOUS=lock.previous)
+    subprocess.run(["sh", "-c", sys.argv[2]], check=True)"""
+
+
+class MixedCluster(SecureCluster):
+    def prepare(self):
+        super().prepare()
+        self.versions = [OLD] * 3
+
+    def start(self, node):
+        super().start(node, programs=self.versions[node].programs)
+
+
+class Job(NamedTuple):
+    owner: str
+    client: tuple[Version, str]
+    process: subprocess.Popen
+
+
+class RollingUpgradeTest(unittest.TestCase):
+    def setUp(self):
+        self.cluster = MixedCluster(self, 3, "--segment-bytes=1MiB", "--client-certificates=required")
+        self.numbers = itertools.count()
+        self.queues = collections.defaultdict(list)  # the holder of each lock, and then its waiters
+
+    def start_job(self, name, client):
+        version, interface = client
+        owner = f"{version.name}-{interface}-{next(self.numbers)}"
+        command = (["/usr/bin/python3", "-B", "-c", PYTHON_HOLDER, name, WORK] if interface == "python" else
+                   [version.programs / "lockctl", "lock", name, f"--owner={owner}", "--ttl=1m", "--grace=1m", "--timeout=30s",
+                    "--", "sh", "-c", WORK])
+        environment = {**os.environ, **self.cluster.identity("admin"), "LOCKD_ENDPOINTS": ",".join(self.cluster.endpoints),
+                       "PYTHONPATH": str(version.python), "OWNER": owner, "JOURNAL": f"{name}.journal"}
+        process = self.enterContext(subprocess.Popen(command, cwd=self.cluster.folder, env=environment, stdin=subprocess.PIPE))
+        self.addCleanup(process.kill)
+        return Job(owner, client, process)
+
+    def finish(self, job):
+        job.process.stdin.close()
+        self.assertEqual(job.process.wait(TIMEOUT), 0, f"{job.owner} has failed, or lost its lock")
+
+    def journal(self, name):
+        path = self.cluster.folder / f"{name}.journal"
+        return [line.split() for line in path.read_text().split("\n")[:-1]] if path.exists() else []
+
+    def expect_queue(self, name):
+        """The cluster has the expected holder and waiters in their order, and the holder works."""
+        owners = [job.owner for job in self.queues[name]]
+
+        def seen():
+            lock = json.loads(self.cluster.ask("explain", name, "--json"))
+            present = lock["holders"] + [waiter for waiter in lock["queue"] if not waiter["is_absent"]]
+            return [entry["owner_id"] for entry in present], [line[:2] for line in self.journal(name)[-1:]]
+
+        expected = owners, [["start", owners[0]]]
+        eventually(lambda: seen() == expected)
+        self.assertEqual(seen(), expected, f"the queue of {name}")
+
+    def queue_up(self, name, client):
+        self.queues[name].append(self.start_job(name, client))
+        self.expect_queue(name)
+
+    def pass_on(self, name):
+        """The holder finishes, and its client joins the end of the queue."""
+        self.expect_queue(name)
+        holder = self.queues[name].pop(0)
+        self.finish(holder)
+        self.queue_up(name, holder.client)
+
+    @contextlib.contextmanager
+    def competition(self):
+        """All clients take turns at one lock, so that requests are in flight. Each also has a turn before and after the block."""
+        is_over = threading.Event()
+
+        def take_turn(client):
+            self.finish(self.start_job("busy", client))
+
+        def compete(client):
+            while not is_over.is_set():
+                take_turn(client)
+            take_turn(client)
+
+        with concurrent.futures.ThreadPoolExecutor(len(CLIENTS)) as pool:
+            list(pool.map(take_turn, CLIENTS))
+            competitors = pool.map(compete, CLIENTS)
+            try:
+                yield
+            finally:
+                is_over.set()
+            list(competitors)
+
+    def replace(self, node, version):
+        cluster = self.cluster
+        cluster.ask("snapshot", "take", f"--endpoints={cluster.endpoints[node]}")  # The other version must load it.
+        with self.competition():
+            cluster.stop(node)
+            cluster.versions[node] = version
+            cluster.start(node)
+            self.expect_health(f"--endpoint={cluster.endpoints[node]}")
+        cluster.leader()
+        self.expect_health()
+
+    def expect_health(self, *flags):
+        """The lockctl of both versions finds the node healthy, or all voters up."""
+        for version in (OLD, NEW):
+            command = [version.programs / "lockctl", "health", "--timeout=30s", *(flags or [f"--endpoints={','.join(self.cluster.endpoints)}"])]
+
+            def health():
+                return subprocess.run(command, env=self.cluster.identity("admin"), capture_output=True, text=True, check=False).stdout
+
+            self.assertTrue(eventually(lambda: (line := health()).startswith("healthy") and "missing" not in line),
+                            "".join(map(self.cluster.log, range(3))))
+
+    def make_leader(self, node):
+        def leads():
+            self.cluster.lockctl("transfer-leadership", f"--to={node + 1}")
+            return self.cluster.leader() == node
+
+        self.assertTrue(eventually(leads), self.cluster.log(node))
+
+    def expect_orderly_journal(self, name):
+        lines = self.journal(name)
+        starts = [line for line in lines if line[0] == "start"]
+        self.assertEqual([line[:2] for line in lines], [[event, line[1]] for line in starts for event in ("start", "end")],
+                         f"holders of {name} have overlapped")
+        tokens = [int(line[2]) for line in starts]
+        self.assertEqual(tokens, sorted(set(tokens)), f"the tokens of {name} do not increase")
+        self.assertLessEqual({line[3] for line in starts[1:]}, {"released"}, f"a holder of {name} has lost it")
+
+    def test_forward_and_back(self):
+        # Each client keeps one lock throughout. Each is also the holder of one queue, and waits in the three others.
+        for first, client in enumerate(CLIENTS):
+            self.queue_up(f"kept{first}", client)
+            for waiter in CLIENTS[first:] + CLIENTS[:first]:
+                self.queue_up(f"queue{first}", waiter)
+
+        for version, node in itertools.product((NEW, OLD), range(3)):
+            print(f"node {node + 1} gets the {version.name} version", flush=True)
+            self.replace(node, version)
+            for leader in (node, (node + 1) % 3):  # While the versions differ, each of them leads once.
+                self.make_leader(leader)
+                for number in range(len(CLIENTS)):
+                    self.expect_queue(f"kept{number}")
+                    self.pass_on(f"queue{number}")
+
+        for queue in self.queues.values():
+            for job in queue:
+                self.finish(job)
+        for name in (*self.queues, "busy"):
+            self.expect_orderly_journal(name)
+
+
+unittest.main()
