@@ -500,7 +500,11 @@ async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased
   return { token: grant.token, fenceFloor: grant.fence_floor, previous: grant.previous, signal: ended.signal, held, release };
 }
 async function finish(result) {
-  const value = await result, promises = Array.isArray(value) ? value.filter(import_node_util.types.isPromise) : [];
+  const value = await result, promises = (
+    /** @type {unknown[]} */
+    []
+  );
+  if (Array.isArray(value)) Array.prototype.forEach.call(value, (each) => import_node_util.types.isPromise(each) && promises.push(each));
   if (promises.length > 0) await Promise.allSettled(promises).then(() => Promise.all(promises));
   return value;
 }
@@ -811,7 +815,7 @@ async function once(client, name, job, options, warnOfKey) {
     try {
       const result = await job(lock, key);
       refuseGenerator(result);
-      if (Array.isArray(result)) await Promise.allSettled(result).then(() => Promise.all(result));
+      if (Array.isArray(result)) await finish(Array.from(result, (each) => Promise.resolve(each)));
     } catch (error) {
       await markFailure(client, name, key, length);
       throw error;

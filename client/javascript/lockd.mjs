@@ -600,7 +600,9 @@ export async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnre
  * @type {<T>(result: T) => Promise<Awaited<T>>}
  */
 export async function finish(result) {
-  const value = await result, promises = Array.isArray(value) ? value.filter(types.isPromise) : [];
+  const value = await result, promises = /** @type {unknown[]} */ ([]);
+  // This runs no code of a subclass. `filter` would call its constructor.
+  if (Array.isArray(value)) Array.prototype.forEach.call(value, (each) => types.isPromise(each) && promises.push(each));
   if (promises.length > 0) await Promise.allSettled(promises).then(() => Promise.all(promises));
   return value;
 }

@@ -1,6 +1,6 @@
 // Runs a job once for each period. docs/reference/jobs.md describes the protocol, which all clients share.
 import {setTimeout as sleep} from "node:timers/promises";
-import {failure, stopwatch} from "./lockd.mjs";
+import {failure, finish, stopwatch} from "./lockd.mjs";
 import {HOLD_OPTIONS, check, checkOptions, refuseGenerator} from "./request.mjs";
 
 /** @import {Client, Lock, LockOptions, OnceOptions} from "./types.js" */
@@ -126,7 +126,8 @@ export async function once(client, name, job, options, warnOfKey) {
     try {
       const result = await job(lock, key);
       refuseGenerator(result);
-      if (Array.isArray(result)) await Promise.allSettled(result).then(() => Promise.all(result));
+      // A lazy query runs at each call of its `then`, so each element is resolved only once.
+      if (Array.isArray(result)) await finish(Array.from(result, (each) => Promise.resolve(each)));
     } catch (error) {
       await markFailure(client, name, key, length);
       throw error;

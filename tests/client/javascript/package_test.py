@@ -73,6 +73,18 @@ class Package(SharedClusterTest):
               assert.deepEqual(seen, [true, true]);
             }""")
 
+    def test_a_returned_subclass_of_array_is_not_constructed_again(self):
+        self.run_program("""
+            class Rows extends Array {
+              constructor(rows) { super(...rows); }
+            }
+            for (const form of ["withLock", "elect"]) {
+              const rows = new Rows(["a", "b"]);
+              assert.equal(await client[form](name, () => rows), rows);
+              await assert.rejects(client[form](name, () => new Rows(["a", Promise.reject(new RangeError())])), RangeError);
+            }
+            assert(await client.once(name, () => new Rows(["a", "b"]), {period: "p", keepMs: 600_000}));""")
+
     def test_get_describes_free_held_and_delayed_locks(self):
         self.run_program("""
             const odd = name + "/é\\n";
@@ -494,6 +506,12 @@ class Package(SharedClusterTest):
             const fail = async (ms) => { await sleep(ms); throw new RangeError(); };
             await assert.rejects(client.once(name, () => [10, 20].map(fail), options), RangeError);
             assert(await client.once(name, () => [sleep(10)], options));""")
+
+    def test_once_runs_a_lazy_query_in_a_returned_array_only_once(self) -> None:
+        self.run_program("""
+            let runs = 0;
+            assert(await client.once(name, () => [{then: (done) => done(++runs)}], {period: "p", keepMs: 600_000}));
+            assert.equal(runs, 1);""")
 
     def test_a_killed_standby_does_not_delay_the_next_leader(self) -> None:
         """Its request is made to outlast the test, so only a withdrawal can remove it."""
