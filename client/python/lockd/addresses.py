@@ -62,7 +62,8 @@ class Addresses:
 
     def _look_up(self) -> None:
         try:
-            self._known = sorted(socket.getaddrinfo(self._endpoint.host, self._endpoint.port, type=socket.SOCK_STREAM))
+            # The arguments go by position, because older versions of eventlet give them other names.
+            self._known = sorted(socket.getaddrinfo(self._endpoint.host, self._endpoint.port, socket.AF_UNSPEC, socket.SOCK_STREAM))
         except Exception as error:  # includes UnicodeError, which is not an OSError
             self._last_error = getattr(error, "strerror", None) or str(error)
         self._is_idle.set()

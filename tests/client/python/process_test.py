@@ -21,7 +21,7 @@ from unittest import mock
 import lockd
 from interrupts import interrupt_at, interrupt_before
 from lockd import clock, entry
-from nodes import BIN, TIMEOUT, Cluster, capture_log, eventually, shared_cluster
+from nodes import BIN, TIMEOUT, Cluster, SecureCluster, capture_log, eventually, shared_cluster
 
 
 class ProcessTest(unittest.TestCase):
@@ -36,7 +36,7 @@ class ProcessTest(unittest.TestCase):
     def run_python(self, *arguments: str | Path) -> str:
         done = subprocess.run([sys.executable, "-Wignore:This process", *arguments],  # the warning of fork()
                               capture_output=True, text=True, timeout=TIMEOUT, check=False,
-                              env={**os.environ, "LOCKD_ENDPOINTS": self.cluster.endpoints[0], "EVENTLET_NO_GREENDNS": "yes"})
+                              env={**os.environ, "LOCKD_ENDPOINTS": self.cluster.endpoints[0]})
         errors = [line for line in done.stderr.splitlines() if not re.match("lost the lock |lock '.*' was dropped", line)]
         self.assertEqual((done.returncode, errors), (0, []))
         return done.stdout
@@ -293,6 +293,17 @@ class ProcessTest(unittest.TestCase):
                     client.lock("{library}")
                     """, before_import=patch)
                 self.assertEqual((output, self.client.get(library).status), ("in True " * 3, "free"))
+
+    @unittest.skipUnless(all(map(importlib.util.find_spec, ("eventlet", "gevent"))), "needs eventlet and gevent")
+    def test_green_threads_with_a_host_name_and_tls(self) -> None:
+        cluster = SecureCluster(self, 1)
+        endpoint, files = cluster.endpoints[0].replace("127.0.0.1", "localhost"), list(cluster.identity("admin").values())
+        for patch in "import eventlet; eventlet.monkey_patch()", "import gevent.monkey; gevent.monkey.patch_all()":
+            with self.subTest(patch):
+                self.assertEqual(self.run_script(f"""
+                    with lockd.Client("{endpoint}", tls=lockd.tls_context(*{files})).lock("a", wait=30) as lock:
+                        print(lock.held)
+                    """, before_import=patch), "True\n")
 
     @unittest.skipUnless(all(map(importlib.util.find_spec, ("eventlet", "gevent"))), "needs eventlet and gevent")
     def test_a_forked_child_with_green_threads_locks(self) -> None:
