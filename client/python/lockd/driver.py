@@ -36,8 +36,8 @@ class Close(Drain):
     as lost, and ends.
     """
 
-    def __init__(self, caller: Owner) -> None:
-        self.caller = caller
+    def __init__(self, *callers: Owner) -> None:
+        self.callers = callers  # With asyncio, one task can make the call, and another await it.
 
 
 class _Exit(Drain):
@@ -271,7 +271,7 @@ class Driver:
                 hold.loss = "its client was closed"
                 closed.append(hold)
             block = block or hold.block
-            if (is_open and block) or (is_lost_now and hold.may_be_used_beside(close.caller, running)):
+            if (is_open and block) or (is_lost_now and hold.may_be_used_beside(close.callers, running)):
                 if not block:  # Its release may never come.
                     self._machine.stop_renewals(hold)
                 hold.lost_until_ms = hold.lost_until_ms or NEVER

@@ -64,10 +64,10 @@ class Hold(Acquire):
         block = self.block
         return (block.owner if block else self.owner) == owner
 
-    def may_be_used_beside(self, caller: Owner, running: set[threading.Thread]) -> bool:
+    def may_be_used_beside(self, callers: Iterable[Owner], running: set[threading.Thread]) -> bool:
         """Returns whether the hold was handed on, or belongs to another thread or task that still runs."""
         owner = self.caller()
-        if owner is None or owner is caller():
+        if owner is None or any(owner is caller() for caller in callers):
             return self.caller is nobody
         return owner in running if isinstance(owner, threading.Thread) else not owner.done()
 
