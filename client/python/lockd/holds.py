@@ -69,7 +69,9 @@ class Hold(Acquire):
         owner = self.caller()
         if owner is None or any(owner is caller() for caller in callers):
             return self.caller is nobody
-        return owner in running if isinstance(owner, threading.Thread) else not owner.done()
+        if hasattr(owner, "get_coro"):
+            return not owner.done()
+        return owner in running or not isinstance(owner, threading.Thread)  # The end of a green thread does not show.
 
     def is_blocked_by(self, holds: Iterable["Hold"]) -> bool:
         """Returns whether this request, which the cluster has reported as busy, needs one of `holds` to end."""

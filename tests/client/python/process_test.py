@@ -295,6 +295,24 @@ class ProcessTest(unittest.TestCase):
                 self.assertEqual((output, self.client.get(library).status), ("in True " * 3, "free"))
 
     @unittest.skipUnless(all(map(importlib.util.find_spec, ("eventlet", "gevent"))), "needs eventlet and gevent")
+    def test_close_keeps_the_handle_of_another_green_thread(self) -> None:
+        for library, patch in (("eventlet", "import eventlet; eventlet.monkey_patch()"),
+                               ("gevent", "import gevent.monkey; gevent.monkey.patch_all()")):
+            with self.subTest(library):
+                output = self.run_script(f"""
+                    is_held = threading.Event()
+                    def work():
+                        lock = client.lock("{library}/other")
+                        is_held.set()
+                        time.sleep(3600)
+                    own, worker = client.lock("{library}/own"), {library}.spawn(work)
+                    is_held.wait()
+                    client.close()
+                    """, before_import=patch)
+                statuses = [self.client.get(f"{library}/{name}").status for name in ("own", "other")]
+                self.assertEqual((output, statuses), ("", ["free", "held"]))
+
+    @unittest.skipUnless(all(map(importlib.util.find_spec, ("eventlet", "gevent"))), "needs eventlet and gevent")
     def test_green_threads_with_a_host_name_and_tls(self) -> None:
         cluster = SecureCluster(self, 1)
         endpoint, files = cluster.endpoints[0].replace("127.0.0.1", "localhost"), list(cluster.identity("admin").values())
