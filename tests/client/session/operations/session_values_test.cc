@@ -86,6 +86,39 @@ TEST(SessionModes, ACloseFirstGivesBackWhatIsGrantedMeanwhile) {
   harness.Take<pb::CloseSessionRequest>();
 }
 
+// A used release of the grant would erase the record of how the previous hold has ended.
+TEST(SessionModes, ACloseOfAWaiterIsUnused) {
+  SessionHarness harness;
+  harness.Open();
+  harness.Acquire("a", kWaitForever);
+  harness.Take<pb::AcquireRequest>();
+  harness.Close();
+  EXPECT_TRUE(harness.Take<pb::CloseSessionRequest>().message.is_unused());
+}
+
+TEST(SessionModes, ACloseOfAWaiterFirstReleasesItsHoldsAsUsed) {
+  for (const bool is_detached : {false, true}) {
+    SessionHarness harness;
+    harness.Open();
+    const AcquireOptions daily{.at_least = std::chrono::hours(23)};
+    const OperationId done = harness.AcquireAndGrant({.claims = {{"done"}}, .options = daily}, 41);
+    harness.AcquireAndGrant({.claims = {{"held"}}, .options = daily}, 42);
+    harness.Acquire("a", kWaitForever);
+    harness.Take<pb::AcquireRequest>();
+    if (is_detached) harness.Disconnect();
+    harness.fsm().Release(harness.now(), done);
+    harness.Close();
+    if (is_detached) harness.AttachReply(harness.Redial(), 2);
+    for (const auto& release :
+         {harness.Take<pb::ReleaseRequest>(), harness.Take<pb::ReleaseRequest>()}) {
+      EXPECT_FALSE(release.message.is_unused());
+      EXPECT_TRUE(harness.NothingSent());
+      harness.ReleaseReply(release);
+    }
+    EXPECT_TRUE(harness.Take<pb::CloseSessionRequest>().message.is_unused());
+  }
+}
+
 TEST(SessionModes, ACloseSettlesAPendingGrantAfterAReconnect) {
   for (const bool closes_while_detached : {false, true}) {
     SessionHarness harness;
