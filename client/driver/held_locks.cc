@@ -9,17 +9,19 @@
 
 namespace lockd::internal {
 
-void WarnOfLoss(const Warnings& warnings, HoldState& hold) {
+void WarnOfLoss(const Warnings& warnings, HoldState& hold, const char* why_session_ends) {
   constexpr uint64_t kLinesPerSessionMax = 10;
   SessionValidityState& session = *hold.validity;
   if (session.is_ended_by_program || hold.is_loss_logged.exchange(true)) return;
   const char* cause = hold.WhyLost();
-  if (!hold.is_revoked && session.deadline.Get().is_zero()) {
+  if (!hold.is_revoked && (why_session_ends != nullptr || session.deadline.Get().is_zero())) {
     const uint64_t earlier = session.holds_lost_with_session++;
     if (earlier == kLinesPerSessionMax)
       warnings.WarnUnlessQuiet("lost more locks of the same session");
     if (earlier >= kLinesPerSessionMax) return;
-    cause = "its session was not renewed in time, or was ended by the cluster";
+    cause = why_session_ends != nullptr
+                ? why_session_ends
+                : "its session was not renewed in time, or was ended by the cluster";
   }
   warnings.WarnUnlessQuiet(
       absl::StrCat("lost the lock ", QuoteForLog(hold.asked.name), ": ", cause));

@@ -30,7 +30,8 @@ class HoldObserver {
 };
 
 // Warns once about each hold. Of a session that has ended, it reports only the first few.
-void WarnOfLoss(const Warnings& warnings, HoldState& hold);
+// `why_session_ends` is set if the client is about to give the session up.
+void WarnOfLoss(const Warnings& warnings, HoldState& hold, const char* why_session_ends = nullptr);
 
 class HeldLocks {
  public:

@@ -207,14 +207,14 @@ void SessionCore::LeaveIfHolding() {
 }
 
 void SessionCore::LeaveIfUsedBeside(std::thread::id closer) {
-  std::string name;
-  holds_.ForEach([&](const HoldState& hold) {
-    if (name.empty() && hold.MayBeUsedBeside(closer)) name = QuoteForLog(hold.asked.name);
+  bool is_used = false;
+  holds_.ForEach([&](const HoldState& hold) { is_used |= hold.MayBeUsedBeside(closer); });
+  if (!is_used || fsm_.is_over()) return;
+  holds_.ForEach([this](HoldState& hold) {
+    WarnOfLoss(*loop_.warnings, hold,
+               "its client was closed while another thread may use a lock of its session, so that "
+               "session is left to expire");
   });
-  if (name.empty() || fsm_.is_over()) return;
-  loop_.warnings->WarnUnlessQuiet(absl::StrCat(
-      "lost the lock ", name,
-      ": its client was closed while another thread may use it, so its session is left to expire"));
   LeaveIfHolding();
 }
 
