@@ -25,8 +25,8 @@
 // and waits for the remaining callbacks. If one of them starts another asynchronous call, that
 // call's handler is destroyed without being called, so retry loops end. Locks, sessions and mutexes
 // may outlive the client. They are lost then, and their calls fail at once. If another thread
-// has acquired a hold, it may still be at work, so that session is left to expire instead. During
-// exit(), so is every session that has holds.
+// has acquired a hold, or a hold was handed on (DistributedLock::hand_on), work may still run under
+// it, so that session is left to expire instead. During exit(), so is every session that has holds.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_BLOCKING_CLIENT_H_

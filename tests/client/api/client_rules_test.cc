@@ -169,6 +169,39 @@ TEST_F(ClientRules, ALostHoldThatWasHandedOnIsNotReplaced) {
   EXPECT_EQ(log_.Count("still waiting for \"a\""), 1u);
 }
 
+TEST_F(ClientRules, TheEndOfAClientLeavesALockThatWasHandedOnToExpire) {
+  DistributedLock().hand_on();
+  DistributedLock lock = client_->Acquire("a").lock;
+  const DistributedLock other = client_->Acquire("b").lock;
+  lock.hand_on();
+  const DistributedLock moved = std::move(lock);
+  EXPECT_TRUE(moved.held());
+  client_.reset();
+  EXPECT_FALSE(moved.held());
+  EXPECT_FALSE(IsUnused("a"));
+  EXPECT_EQ(log_.Count("lost the lock \"a\": its client was closed"), 1u);
+  EXPECT_EQ(log_.Count("lost the lock \"b\": its client was closed"), 1u);
+  cluster_.Advance(1min);
+  EXPECT_EQ(rival_.Acquire("a", {.wait = kTry}).lock.previous(), HoldEnd::kExpired);
+}
+
+TEST_F(ClientRules, ALockIsReleasedByItsClientWithoutHandOnAndByItsSessionAlways) {
+  const BlockingSession session = *client_->OpenSession();
+  DistributedLock handed_on = session.Acquire("a").lock;
+  handed_on.hand_on();
+  EXPECT_TRUE(session.Close().ok());
+  const DistributedLock kept = client_->Acquire("b").lock;
+  DistributedLock finished = client_->Acquire("c").lock;
+  finished.hand_on();
+  PoolThread().Run([&] { finished.Release(); });
+  client_.reset();
+  for (const std::string name : {"a", "b", "c"}) {
+    const AcquireResult next = rival_.Acquire(name, {.wait = kTry});
+    EXPECT_TRUE(next.granted());
+    EXPECT_EQ(next.lock.previous(), HoldEnd::kReleased);
+  }
+}
+
 TEST_F(ClientRules, ANestedReadBehindAWriterWarnsOnce) {
   const AcquireOptions shared{.mode = LockMode::kShared};
   AcquireResult outer = client_->OpenSession()->Acquire("a", shared);
