@@ -4,14 +4,15 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-WAITS = ("cancelled", "timed-out")
+WAITS = ("cancelled", "timed-out", "wait-closed")  # behind a revoked holder. The last is ended by closing the client.
 LOSSES = ("max-hold", "revoked", "outage", "closed")  # The last means that another thread closes the client.
 EVENTS = ("ends", "fails", *LOSSES, *WAITS)
 CONNECTIONS = ("healthy", "stalled", "replaced", "down")
 STEPS = ("leaves", "lingers", "closes", "exits", "killed")
 # The forms, with each option that some interface offers for them. The first is tried in every combination.
 VARIANTS = (("guard", "lock-delay"), ("guard", "plain"), ("guard", "at-least"), ("mutex", "plain"), ("election", "plain"),
-            ("election", "lock-delay"), ("once", "plain"), ("once", "lock-delay"))
+            ("election", "lock-delay"), ("once", "plain"), ("once", "lock-delay"), ("handed-on", "plain"),
+            ("handed-on", "lock-delay"), ("pair", "lock-delay"))
 
 
 class Cell(NamedTuple):
@@ -42,6 +43,7 @@ def allowed(cell: Cell) -> Allowed:
     is_prompt = event == "max-hold" or not (is_killed or (is_gone and event == "outage"))
     jobs = {"missing" if is_killed or event in (*WAITS, "closed") else "done" if event == "ends" else "failed"}
     if event in WAITS:
+        previous = {"revoked"}
         is_prompt = is_healthy or cell.step not in ("exits", "killed")
         if not is_prompt:  # The waiter has died unnoticed, and may get the lock.
             previous.add("expired")
@@ -68,16 +70,17 @@ class Difference(NamedTuple):
 
 
 def _or_expiry(it: Allowed) -> Allowed:
-    return replace(it, previous=it.previous | {"expired"} if "released" in it.previous else it.previous, is_prompt=False)
+    return replace(it, previous=it.previous if it.is_told else it.previous | {"expired"}, is_prompt=False)
 
 
 DIFFERENCES = [
-    Difference(("cpp", "c"), lambda cell: cell.event == "revoked" and cell.form == "guard",
+    Difference(("cpp", "c"), lambda cell: cell.event == "revoked" and cell.form in ("guard", "handed-on", "pair"),
                lambda it: replace(it, is_kept=False),
                "C, and an explicit session of C++, confirm a revocation at once unless an option is set."),
-    Difference(("cpp", "blocking", "c"), lambda cell: cell.step in ("closes", "exits") and cell.connection != "healthy",
+    Difference(("cpp", "blocking", "c"),
+               lambda cell: (cell.step in ("closes", "exits") or cell.event == "wait-closed") and cell.connection != "healthy",
                _or_expiry, "A lock's destructor does not wait for the cluster's reply, and a client's waits only briefly."),
-    Difference(("cpp", "c"), lambda cell: cell.event == "closed", lambda it: replace(it, is_prompt=False),
+    Difference(("cpp", "blocking", "c"), lambda cell: cell.event == "closed", lambda it: replace(it, is_prompt=False),
                "Closing destroys the client, so nothing is left to give the session back."),
     Difference(("async",), lambda cell: cell.step == "exits" or cell.event == "outage", _or_expiry,
                "It sends requests only while the program's io_context runs, and does not keep that running for a lost session."),
@@ -108,6 +111,10 @@ def allowed_in(interface: str, cell: Cell) -> Allowed:
 
 def exists(cell: Cell) -> bool:
     """A wait has no guard to linger in, a client closes once, a mutex has no maximum hold, and a campaign has no limit."""
+    if cell.form == "pair":  # The second guard stays open after the first has ended.
+        return cell.event in LOSSES and cell.step == "leaves"
+    if cell.event in WAITS and (cell.form == "handed-on" or (cell.event == "wait-closed" and cell.step != "leaves")):
+        return False
     return not ((cell.event in WAITS and cell.step == "lingers") or (cell.event, cell.step) == ("closed", "closes")
                 or (cell.form, cell.event) in (("mutex", "max-hold"), ("election", "timed-out")))
 
@@ -116,7 +123,10 @@ def exists(cell: Cell) -> bool:
 SAMPLE = [Cell(*name.split("/")) for name in """
     guard/lock-delay/max-hold/healthy/leaves   guard/lock-delay/max-hold/down/closes     guard/plain/max-hold/down/leaves
     once/lock-delay/max-hold/healthy/leaves    guard/lock-delay/outage/down/leaves       election/plain/outage/healthy/lingers
+    guard/lock-delay/max-hold/healthy/closes   pair/lock-delay/max-hold/healthy/leaves   pair/lock-delay/outage/down/leaves
+    guard/lock-delay/outage/stalled/leaves     handed-on/lock-delay/closed/healthy/leaves
     guard/lock-delay/ends/healthy/killed       guard/lock-delay/closed/healthy/exits     guard/lock-delay/revoked/healthy/exits
+    guard/lock-delay/revoked/healthy/lingers   guard/lock-delay/wait-closed/stalled/leaves
     mutex/plain/revoked/healthy/lingers        guard/lock-delay/cancelled/healthy/exits  guard/at-least/cancelled/stalled/closes
     once/plain/interrupted/healthy/leaves      once/plain/ends/replaced/closes           guard/at-least/fails/stalled/leaves
 """.split()]
@@ -142,4 +152,5 @@ def cells() -> list[Cell]:
 
 def _covered_by(cell: Cell) -> set[str]:
     """Some interfaces skip these events, so their cells do not count for a connection or a step."""
-    return {cell.event} if cell.event == "closed" or (cell.form, cell.event) == ("election", "max-hold") else set(cell)
+    is_skipped = cell.event in ("closed", "wait-closed") or (cell.form, cell.event) == ("election", "max-hold")
+    return {cell.event} if is_skipped else set(cell)

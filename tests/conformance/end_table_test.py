@@ -12,7 +12,7 @@ ROWS = {"The work ended or failed while the lock was held": (["ends", "fails"], 
         "The holder was killed": (["ends", "fails"], ["killed"]),
         "Closing the client interrupted the work": (["closed"], STEPS),
         "An operator revoked the hold": (["revoked"], STEPS),
-        "A wait was cancelled or timed out": (WAITS, ["leaves", "closes"])}
+        "A wait was cancelled, timed out, or ended by closing the client": (WAITS, ["leaves", "closes"])}
 
 
 class EndTableTest(unittest.TestCase):
@@ -22,7 +22,7 @@ class EndTableTest(unittest.TestCase):
         self.assertEqual([row[0] for row in rows], list(ROWS))
         for what, told, *delays in rows:
             events, steps = ROWS[what]
-            previous = "released" if told == "the same as before" else told.strip("`")
+            previous = "revoked" if told == "the same as before" else told.strip("`")
             for option, delay in zip(("lock-delay", "at-least"), delays, strict=True):
                 for rest in itertools.product(events, CONNECTIONS, steps):
                     cell = Cell("guard", option, *rest)

@@ -10,6 +10,7 @@ import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -177,7 +178,7 @@ public final class JavaAdapter {
           }).get();
           case "mutex" -> runWithMutex(client.getLock(names), limit);
           default -> {
-            try (Hold hold = acquire()) {
+            try (Hold hold = options.get("form").equals("handed-on") ? acquireInAnotherThread() : acquire()) {
               work(hold);
               end();
             }
@@ -219,6 +220,12 @@ public final class JavaAdapter {
 
     private Hold acquire() throws InterruptedException, TimeoutException {
       return wait.equals("-") ? client.acquire(request()) : client.acquire(request(), millis(wait));
+    }
+
+    private Hold acquireInAnotherThread() throws InterruptedException, ExecutionException {
+      FutureTask<Hold> task = new FutureTask<>(() -> acquire().handOn());
+      new Thread(task).start();
+      return task.get();
     }
 
     private LockRequest request() {

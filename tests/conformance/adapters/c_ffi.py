@@ -3,6 +3,7 @@
 import queue
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from ctypes import CDLL, CFUNCTYPE, Structure, byref, c_char_p, c_int, c_int64, c_size_t, c_uint64, c_void_p, sizeof
 
 from line_protocol import Acquire, Command, Open, emit, read_commands
@@ -72,10 +73,11 @@ class Request:
         status = lib.lockd_acquire_all(client, (Claim * len(claims))(*claims), c_size_t(len(claims)),
                                        c_int64(FOREVER if command.wait_ms is None else command.wait_ms),
                                        byref(options), byref(lock))
-        if status == OK and self.second and command.hand_on:
+        if status == OK and (command.hand_on or command.form == "handed-on"):
             check(lib.lockd_hand_on(lock))
             threading.Thread(target=self._guard, args=(command.id, lock), daemon=True).start()
-            self.second.run()
+            if self.second:
+                self.second.run()
         elif status == OK:
             self._guard(command.id, lock)
         else:
@@ -98,20 +100,26 @@ class Request:
 def serve() -> None:
     clients: dict[str, c_void_p] = {}
     requests: dict[str, Request] = {}
+    # A close keeps the locks of other threads anyway, so the thread that has handed a lock on also closes its client.
+    closers: dict[str, ThreadPoolExecutor] = {}
     emit("ready", "election", "future", "mutex", "once", "patience", "term")
     for command in read_commands():
         match command:
             case Open():
                 clients[command.id] = open_client(command)
+                closers[command.id] = ThreadPoolExecutor(1)
             case Acquire():
                 request = requests[command.id] = Request(clients[command.client], command)
                 if request.second:
                     requests[request.second.command.id] = request.second
-                threading.Thread(target=request.run, daemon=True).start()
+                if command.form == "handed-on":
+                    closers[command.client].submit(request.run)
+                else:
+                    threading.Thread(target=request.run, daemon=True).start()
             case Command("cancel"):
                 lib.lockd_cancel_request(requests[command.id].cancel)  # It fails if the request has ended.
             case Command("close"):
-                threading.Thread(target=close_client, args=(clients.pop(command.id), command.id), daemon=True).start()
+                closers.pop(command.id).submit(close_client, clients.pop(command.id), command.id)
             case Command(verb):
                 requests[command.id].commands.put(verb)
 

@@ -23,6 +23,7 @@
 #include <exception>
 #include <future>
 #include <iostream>
+#include <latch>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -144,7 +145,8 @@ class Request {
       : id_(std::move(id)),
         wait_(wait),
         fails_(!FindOption(fields, "end").empty()),
-        exits_(!FindOption(fields, "exit").empty()) {}
+        exits_(!FindOption(fields, "exit").empty()),
+        hands_on_(FindOption(fields, "form") == "handed-on") {}
 
   void Cancel() { stop_.request_stop(); }
 
@@ -163,17 +165,17 @@ class Request {
     } catch (const std::system_error& error) {
       return Finish(absl::StrCat("failed ", id_, " ", ReasonOf(error.code()), " ", error.what()));
     }
-    const auto guarded = [&] {
+    const auto guarded = [this, &mutex, nested] {
       Emit(absl::StrCat("granted ", id_, " ", mutex.token().value()));
       if (nested != nullptr) nested->RunWithMutex(mutex);
       const bool was_held = Work(mutex, mutex.distributed_lock());
       mutex.unlock();
       EmitReleased(was_held);
     };
-    if (next == nullptr) return guarded();
+    if (next == nullptr && !hands_on_) return guarded();
     mutex.hand_on();
-    const std::jthread worker(guarded);
-    next->RunWithMutex(mutex);
+    worker_ = std::jthread(guarded);
+    if (next != nullptr) next->RunWithMutex(mutex);
   }
 
   void RunInSession(const absl::StatusOr<BlockingSession>& session, const LockRequest& request) {
@@ -294,16 +296,22 @@ class Request {
 
   void RunWithResult(AcquireResult result) {
     if (!result) return Fail(result.ToStatus());
-    Emit(absl::StrCat("granted ", id_, " ", result.lock.token().value()));
+    if (!hands_on_) return RunWithLock(std::move(result.lock));
+    result.lock.hand_on();
+    worker_ = std::jthread(&Request::RunWithLock, this, std::move(result.lock));
+  }
+
+  void RunWithLock(DistributedLock lock) {
+    Emit(absl::StrCat("granted ", id_, " ", lock.token().value()));
     {
-      const StateCallback on_change(result.lock, [this](SessionState state) {
+      const StateCallback on_change(lock, [this](SessionState state) {
         if (state == SessionState::kJeopardy) Emit("jeopardy " + id_);
         if (state == SessionState::kLost) Emit("lost " + id_);
       });
-      while (NextVerb() == "check") Emit("checked " + id_ + (result.lock ? " held" : " lost"));
+      while (NextVerb() == "check") Emit("checked " + id_ + (lock ? " held" : " lost"));
     }
-    const bool was_held = result.lock.held();
-    result.lock = {};
+    const bool was_held = lock.held();
+    lock = {};
     EmitReleased(was_held);
   }
 
@@ -341,11 +349,13 @@ class Request {
   const milliseconds wait_;
   const bool fails_;
   const bool exits_;
+  const bool hands_on_;
   std::optional<bool> was_held_;  // at the end of WorkUnder
   std::mutex verbs_mutex_;
   std::condition_variable has_verb_;
   std::deque<std::string> verbs_;
   std::stop_source stop_;
+  std::jthread worker_;  // of a hold that was handed on
 };
 
 // `fields` are those of the command "open".
@@ -377,9 +387,10 @@ class OpenClient {
     }
   }
 
-  // Sessions and mutexes may outlive their client, so guards may still be open.
+  // Locks, sessions and mutexes may outlive their client, so guards may still be open.
   ~OpenClient() {
-    if (way_ == Way::kMutex) client_.reset();
+    closing_.count_down();
+    if (!is_closed_by_acquirer_) client_.reset();
   }
   OpenClient(const OpenClient&) = delete;
   OpenClient& operator=(const OpenClient&) = delete;
@@ -399,6 +410,7 @@ class OpenClient {
     const LockRequest wanted{.claims = ParseClaims(absl::StrSplit(fields[3], ','), fields[4]),
                              .options = options};
     const std::string form = FindOption(fields, "form");
+    is_closed_by_acquirer_ = form == "handed-on";
     if (form == "once") {
       Spawn([=, this] { request->RunJob(*client_, wanted); });
     } else if (form == "election" && way_ == Way::kAsync) {
@@ -432,7 +444,13 @@ class OpenClient {
       return thread.wait_for(milliseconds(0)) == std::future_status::ready;
     });
     // Without noexcept, the future would hide an exception.
-    threads_.push_back(std::async(std::launch::async, [function]() noexcept { function(); }));
+    const auto run = [this, function, closes = is_closed_by_acquirer_]() noexcept {
+      function();
+      if (!closes) return;
+      closing_.wait();
+      client_.reset();
+    };
+    threads_.push_back(std::async(std::launch::async, run));
   }
 
   void Campaign(const std::string& name, Request* term, Request* next_term) {
@@ -462,6 +480,9 @@ class OpenClient {
 
   const Way way_;
   const SessionOptions session_options_;
+  // The destructor of a client keeps the locks of other threads even without hand_on().
+  bool is_closed_by_acquirer_ = false;
+  std::latch closing_{1};
   std::optional<BlockingClient> client_;
   std::optional<Client> async_client_;
   std::map<std::string, std::optional<AnyMutex>> mutexes_;
@@ -479,7 +500,7 @@ class OpenClient {
   Emit(absl::StrCat("ready future patience term-options ",
                     way == Way::kMutex ? "once one-cluster term"
                     : way == Way::kAcquire
-                        ? "early-close election mutex ownership"
+                        ? "election mutex ownership"
                         : "background early-close election exit mutex once ownership"));
   [[maybe_unused]] const auto work = boost::asio::make_work_guard(AsyncContext());
   for (int i = 0; i < 2 && way == Way::kAsync; ++i)

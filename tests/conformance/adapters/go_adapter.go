@@ -158,7 +158,7 @@ func (r *request) run(ctx context.Context) {
 	if r.options["exit"] != "" {
 		defer os.Exit(0)
 	}
-	if r.options["form"] != "" {
+	if form := r.options["form"]; form != "" && form != "handed-on" {
 		r.runForm(ctx)
 	} else if r.options["next-term"] != "" {
 		r.campaign(ctx)
@@ -167,6 +167,10 @@ func (r *request) run(ctx context.Context) {
 	} else if r.options["hand-on"] != "" {
 		go r.guard(lock)
 		r.second.run(lockd.Detach(lock.Context()))
+	} else if form == "handed-on" {
+		done := make(chan error)
+		go func() { done <- r.guard(lock) }()
+		<-done
 	} else {
 		r.guard(lock)
 	}

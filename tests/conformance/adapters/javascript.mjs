@@ -80,6 +80,7 @@ async function acquire([id, owner, names, kind, wait, , ...rest]) {
     if (more.form === "once") await client.once(names, work, {...common, period: "1", keepMs: 3_600_000, waitMs: options.waitMs});
     else if (more.form === "election") await client.elect(names, work, common);
     else if (more.form === "future") await client.withLock(names, (lock) => [work(lock)], options);
+    else if (more.form === "handed-on") await client.lock(names, options).then((lock) => detach(() => work(lock).finally(lock.release)));
     else await client.withLock(names.split(","), work, options);
     emit("released", id, "ok");
   } catch (/** @type {any} */ error) {

@@ -219,7 +219,7 @@ async def serve(uses_http: bool, folder: Path) -> None:
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(1000))  # Stalled look-ups must not form a queue.
     clients: dict[str, Open] = {}
     requests: dict[str, Request] = {}
-    emit("ready-http" if uses_http else "ready", "early-close", "log", "mutex", "once", "renewal", "term")
+    emit("ready-http" if uses_http else "ready", "early-close", "hand-on", "log", "mutex", "once", "renewal", "term")
     commands = read_commands()
     async with asyncio.TaskGroup() as tasks:
         while command := await asyncio.to_thread(lambda: next(commands, None)):

@@ -60,9 +60,19 @@ class Request:
         elif command.form == "mutex":
             async with client.rlock(**lock_arguments(command)) as held:
                 await self._work(held)
+        elif command.form == "handed-on":
+            await asyncio.create_task(self._hand_on(lock))
+            try:
+                await self._work(lock)
+            finally:
+                await lock.release()
         else:
             async with lock:
                 await self._work(lock)
+
+    @staticmethod
+    async def _hand_on(lock: lockd.AsyncLock) -> None:
+        (await lock).hand_on()
 
     async def _start_work(self) -> "asyncio.Task[str]":
         emit_grant(self.command, lockd.current_lock())

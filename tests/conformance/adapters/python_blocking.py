@@ -5,7 +5,7 @@ import signal
 import threading
 import traceback
 from collections.abc import Callable
-from concurrent.futures import Future
+from concurrent.futures import Future, ThreadPoolExecutor
 from types import FrameType
 from typing import Any
 
@@ -102,6 +102,13 @@ class Request:
                 client.election(command.names[0]).run(work)
             elif command.form == "future":
                 client.locked(**lock_arguments(command))(start_work)()
+            elif command.form == "handed-on":
+                with ThreadPoolExecutor(1) as acquirer:
+                    lock = acquirer.submit(lambda: client.lock(**lock_arguments(command)).hand_on()).result()
+                try:
+                    work(lock)
+                finally:
+                    lock.release()
             else:
                 with (client.rlock if command.form == "mutex" else client.lock)(**lock_arguments(command)) as lock:
                     work(lock)

@@ -13,8 +13,9 @@ from .verdicts import TIMEOUT, Rule, Violation, poll
 
 # Even a library may lack these. "election" is the option next-term, "term" is form=election, and "term-options" are lock
 # options for it. "one-cluster" keeps all sessions of a client in one cluster, and "patience" waits before following another.
-OPTIONAL_FEATURES = frozenset({"early-close", "election", "exit", "future", "mutex", "native", "once", "one-cluster", "patience",
-                               "term", "term-options"})
+# "hand-on" is form=handed-on.
+OPTIONAL_FEATURES = frozenset({"early-close", "election", "exit", "future", "hand-on", "mutex", "native", "once", "one-cluster",
+                               "patience", "term", "term-options"})
 FEATURES = OPTIONAL_FEATURES | {"at-least", "background", "cancel", "dialling", "grace", "jeopardy", "log", "max-hold",
                                 "ownership", "pause", "recovery", "reload", "renewal", "tls"}
 
