@@ -121,9 +121,9 @@ def exists(cell: Cell) -> bool:
 
 # The cells of the default job. Each is the simplest one that needs a particular rule of some client.
 SAMPLE = [Cell(*name.split("/")) for name in """
+    pair/lock-delay/max-hold/healthy/leaves    pair/lock-delay/outage/down/leaves        guard/lock-delay/max-hold/healthy/closes
     guard/lock-delay/max-hold/healthy/leaves   guard/lock-delay/max-hold/down/closes     guard/plain/max-hold/down/leaves
     once/lock-delay/max-hold/healthy/leaves    guard/lock-delay/outage/down/leaves       election/plain/outage/healthy/lingers
-    guard/lock-delay/max-hold/healthy/closes   pair/lock-delay/max-hold/healthy/leaves   pair/lock-delay/outage/down/leaves
     guard/lock-delay/outage/stalled/leaves     handed-on/lock-delay/closed/healthy/leaves
     guard/lock-delay/ends/healthy/killed       guard/lock-delay/closed/healthy/exits     guard/lock-delay/revoked/healthy/exits
     guard/lock-delay/revoked/healthy/lingers   guard/lock-delay/wait-closed/stalled/leaves

@@ -148,6 +148,7 @@ class _Trial:
             self.judge(self._cell, *first)
         else:
             self.judge(self._cell, *self.end_hold())
+            time.sleep(TTL)  # The client must keep renewing its session.
             self._linger(cell, second, successor)
         self.judge(cell, second, successor)
 
