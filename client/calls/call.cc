@@ -38,7 +38,7 @@ NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& optio
     // A health check asks every node, so one that is down must not hold it up. A caller that has
     // chosen a timeout knows how slow its nodes are.
     const bool has_defaults =
-        options.timeout == ReadOptions().timeout &&
+        !shared.has_chosen_timeout && options.timeout == ReadOptions().timeout &&
         reader.connect_timeout_ms == client::FinderOptions().connect_timeout_ms;
     if (has_defaults) reader.silence_ms = 2'000;
   }

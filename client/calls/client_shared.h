@@ -78,6 +78,8 @@ struct ClientShared {
   // -- loop --
   const std::shared_ptr<WaitMonitor> waits = std::make_shared<WaitMonitor>();
   Random random;
+  // lockctl sets this for --timeout, whose value may equal the default. See ReaderOptionsOf.
+  bool has_chosen_timeout = false;
   bool has_ended = false;  // set by CloseAll; later calls fail
   std::vector<std::weak_ptr<CallCancellation>> calls;
   std::vector<std::weak_ptr<SessionCore>> sessions;

@@ -15,6 +15,7 @@
 #include <lockd/client.h>
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "client/calls/client_shared.h"
 #include "protocol/base/check.h"
 #include "protocol/base/exit_status.h"
 #include "tools/cli/terminal.h"
@@ -29,6 +30,7 @@ template <typename Result, typename Start>
 Result Await(const Arguments& arguments, Start start) {
   boost::asio::io_context context(1);
   Client client(context, arguments.client);
+  internal::Internals::SharedOf(client)->has_chosen_timeout = arguments.has_timeout;
   std::optional<Result> result;
   start(client, [&result](Result completed) { result.emplace(std::move(completed)); });
   context.run();

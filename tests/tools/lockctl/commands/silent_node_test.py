@@ -73,7 +73,8 @@ class SilentNodeTest(LockctlTest):
         self.cluster = Cluster(self, 1, SMALL_LOG)
         link = self.enterContext(Forwarder(self.cluster.endpoints))
         link.pause(0, 2.5)
-        self.expect_an_answer(link, "--timeout=30s")
+        for timeout in "30s", "5s":  # The second is also the default.
+            self.expect_an_answer(link, f"--timeout={timeout}")
 
 
 run_side_by_side(SilentNodeTest)
