@@ -79,15 +79,23 @@ void Operations::EndAll() {
   window_ = RequestWindow();
 }
 
+// The close follows the reconcile at once, because a destructor cannot wait long for a reply.
+void Operations::WithdrawWaits() {
+  bool has_withdrawn = false;
+  for (Operation& operation : table_.slots()) {
+    if (operation.as<Acquiring>() == nullptr || !operation.awaits_outcome() ||
+        operation.spec.options.at_least.count() > 0) {
+      continue;
+    }
+    End(operation);
+    has_withdrawn = true;
+  }
+  if (has_withdrawn) reconciler_.Prepare(table_, window_);
+}
+
 void Operations::EndAllButGrantsOnTheWay() {
   const bool stays_open = context_.must_stay_open();
-  const bool gives_back =
-      context_.close_use == HoldUse::kUsed &&
-      std::any_of(table_.slots().begin(), table_.slots().end(), [](const Operation& operation) {
-        return operation.as<Acquiring>() != nullptr && operation.awaits_outcome() &&
-               operation.spec.options.at_least.count() == 0;
-      });
-  if (gives_back) context_.close_use = HoldUse::kUnused;
+  if (!stays_open && context_.close_use != HoldUse::kUnused) WithdrawWaits();
   for (Operation& operation : table_.slots()) {
     const bool delays_names = operation.spec.options.at_least.count() > 0;
     const auto* const release = operation.as<Releasing>();
@@ -95,11 +103,9 @@ void Operations::EndAllButGrantsOnTheWay() {
         (delays_names || release->hold.grant.previous != HoldEnd::kReleased)) {
       continue;
     }
-    // The release of a hold needs the outcome of its conversion.
-    const bool decides_release = gives_back && operation.as<Converting>() != nullptr;
-    if ((stays_open || gives_back) && operation.hold() != nullptr) {
+    if (stays_open && operation.hold() != nullptr) {
       holds_.ReleaseAtClose(operation);
-    } else if ((stays_open || delays_names || decides_release) && operation.awaits_outcome()) {
+    } else if ((stays_open || delays_names) && operation.awaits_outcome()) {
       acquires_.Abandon(operation, AcquireStatus::kSessionLost, context_.end_message);
     } else {
       End(operation);

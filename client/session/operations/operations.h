@@ -88,8 +88,8 @@ class Operations {
   // tracking acquires with `at_least` that may have been granted, so that such a grant can be
   // released as unused. The close itself would release it as used, which would delay its names
   // although no work was done. Unused releases with `at_least` continue for the same reason.
-  // If another acquire may have been granted, a used close would erase the record of how the previous
-  // hold ended. The holds are then released one by one, and the close becomes unused.
+  // A reconcile ends the other acquires. The close would release their grants as used, which would
+  // erase the record of how the previous hold ended.
   // If the session must stay open at the server, it releases all holds and cancels all acquires.
   void EndAllButGrantsOnTheWay();
 
@@ -134,6 +134,7 @@ class Operations {
 
  private:
   void End(Operation& operation);
+  void WithdrawWaits();
   bool OnReleaseReply(Request& request, const pb::ReleaseReply& reply);
   bool OnSetValueReply(Request& request, const pb::SetValueReply& reply);
 

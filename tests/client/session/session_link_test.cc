@@ -358,8 +358,8 @@ TEST(SessionLink, CloseEndsEverythingAndWaitsForTheAnswer) {
   EXPECT_FALSE(harness.IsHeld(hold));
   EXPECT_TRUE(harness.HoldIsLost(hold));
   EXPECT_EQ(harness.Done(waiting).status, AcquireStatus::kSessionLost);
-  harness.ReleaseReply(harness.Take<pb::ReleaseRequest>());
   EXPECT_FALSE(harness.closed().has_value());
+  harness.Take<pb::ReconcileRequest>();
   const auto close = harness.Take<pb::CloseSessionRequest>();
   pb::CloseSessionReply reply;
   *reply.mutable_stamp() = harness.stamp();

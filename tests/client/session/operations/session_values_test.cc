@@ -75,6 +75,7 @@ TEST(SessionModes, ACloseFirstGivesBackWhatIsGrantedMeanwhile) {
   harness.Close();
   EXPECT_EQ(harness.Done(acquire).status, AcquireStatus::kSessionLost);
   EXPECT_EQ(harness.Done(plain).status, AcquireStatus::kSessionLost);
+  harness.Take<pb::ReconcileRequest>();  // for the plain acquire
   const auto cancel = harness.Take<pb::CancelRequest>();
   EXPECT_TRUE(harness.NothingSent());
   harness.Grant(request, 42);
@@ -87,16 +88,7 @@ TEST(SessionModes, ACloseFirstGivesBackWhatIsGrantedMeanwhile) {
 }
 
 // A used release of the grant would erase the record of how the previous hold has ended.
-TEST(SessionModes, ACloseOfAWaiterIsUnused) {
-  SessionHarness harness;
-  harness.Open();
-  harness.Acquire("a", kWaitForever);
-  harness.Take<pb::AcquireRequest>();
-  harness.Close();
-  EXPECT_TRUE(harness.Take<pb::CloseSessionRequest>().message.is_unused());
-}
-
-TEST(SessionModes, ACloseOfAWaiterFirstReleasesItsHoldsAsUsed) {
+TEST(SessionModes, ACloseWithdrawsItsWaitsWithoutWaitingForAReply) {
   for (const bool is_detached : {false, true}) {
     SessionHarness harness;
     harness.Open();
@@ -104,18 +96,16 @@ TEST(SessionModes, ACloseOfAWaiterFirstReleasesItsHoldsAsUsed) {
     const OperationId done = harness.AcquireAndGrant({.claims = {{"done"}}, .options = daily}, 41);
     harness.AcquireAndGrant({.claims = {{"held"}}, .options = daily}, 42);
     harness.Acquire("a", kWaitForever);
-    harness.Take<pb::AcquireRequest>();
+    const uint64_t wait = harness.Take<pb::AcquireRequest>().message.mutation().sequence();
     if (is_detached) harness.Disconnect();
     harness.fsm().Release(harness.now(), done);
     harness.Close();
     if (is_detached) harness.AttachReply(harness.Redial(), 2);
-    for (const auto& release :
-         {harness.Take<pb::ReleaseRequest>(), harness.Take<pb::ReleaseRequest>()}) {
-      EXPECT_FALSE(release.message.is_unused());
-      EXPECT_TRUE(harness.NothingSent());
-      harness.ReleaseReply(release);
-    }
-    EXPECT_TRUE(harness.Take<pb::CloseSessionRequest>().message.is_unused());
+    const pb::ReconcileRequest reconcile = harness.Take<pb::ReconcileRequest>().message;
+    EXPECT_GE(reconcile.watermark(), wait);
+    EXPECT_EQ(std::vector(reconcile.live_acquire_ids().begin(), reconcile.live_acquire_ids().end()),
+              (std::vector{wait - 2, wait - 1}));
+    EXPECT_FALSE(harness.Take<pb::CloseSessionRequest>().message.is_unused());
   }
 }
 
