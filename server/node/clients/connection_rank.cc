@@ -35,7 +35,7 @@ std::string NonceOfRequest(const FrameView& frame) {
 }  // namespace
 
 ConnectionRank RankOfRequest(const FrameView& frame, const state::LockDatabase& database) {
-  if (NeedsNoRank(frame.header.opcode)) return ConnectionRank::kHolder;
+  if (frame.header.opcode >= Opcode::kTransferLeadership) return ConnectionRank::kHolder;
   const std::string nonce = NonceOfRequest(frame);
   if (nonce.size() != kNonceBytes) return ConnectionRank::kNew;
   const state::SessionSlot slot = database.sessions().FindByNonce(nonce);

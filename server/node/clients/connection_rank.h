@@ -18,8 +18,9 @@ namespace lockd::node {
          (opcode >= Opcode::kGetLock && opcode != Opcode::kWatch);
 }
 
-// Ranks a request by its nonce. One that needs no rank counts as a holder's, so that it gets a
-// relay. A follower that lags may rank a request too low, until the client retries.
+// Ranks a request by its nonce. An operator's, such as GetSettings, counts as a holder's, so that it
+// gets a relay. A read does not, because the relays of many readers would use up the reserve. A
+// follower that lags may rank a request too low, until the client retries.
 [[nodiscard]] ConnectionRank RankOfRequest(const FrameView& frame,
                                            const state::LockDatabase& database);
 

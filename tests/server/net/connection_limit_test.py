@@ -6,6 +6,7 @@ import unittest
 from typing import Any
 
 import lockd
+from forwarder import Forwarder
 from lockd import lock_pb2 as pb
 from lockd.core import wire
 from nodes import TIMEOUT, SecureCluster, eventually
@@ -98,8 +99,20 @@ class WithTls(unittest.TestCase):
                         f"session end {holders[2].session_id}", "settings set locks_max=99", "member list", "snapshot save backup",
                         *["policy set policy.toml", "policy get"] * cluster.has_tls):
             cluster.ask(*command.split())
-        self.assertIsNotNone(self.call((leader + 1) % 3, wire.GET, pb.GetLockRequest(name=b"a")))  # through a relay
+        relayed = self.enterContext(contextlib.closing(RawConnection(self.dial((leader + 1) % 3), self.tls)))
+        self.assertEqual(relayed.call(UNLOCK, pb.UnlockRequest()).code, pb.ERROR_CODE_INVALID_ARGUMENT)
+        with Forwarder(cluster.endpoints) as balancer:
+            for _ in cluster.endpoints:
+                cluster.ask("explain", "a", "--endpoints", balancer.address)
         cluster.ask("transfer-leadership")
+
+    def test_readers_do_not_use_up_the_reserve_of_a_follower(self) -> None:
+        self.start(3)
+        leader = self.cluster.leader()
+        other, follower = self.attach_request(leader), (leader + 1) % 3
+        for _ in range(2 * LIMIT):
+            self.call(follower, wire.GET, pb.GetLockRequest(name=b"a"))
+        self.assertTrue(eventually(lambda: self.call(follower, wire.ATTACH, other)))
 
     def test_an_operators_request_earns_no_place(self) -> None:
         self.start(1)

@@ -186,10 +186,10 @@ class ResourcesTest(ProblemTestCase):
         connections = [connect(self, cluster.endpoints[0]) for _ in range(18)]
         self.expect(cluster, 0, "connection_limit_near", 200)
         connections += [connect(self, cluster.endpoints[0]) for _ in range(3)]
-        self.expect(cluster, 0, "connection_limit_reached", 200, asks_lockctl=False)
-        done = cluster.lockctl("health", "--timeout=3s")
-        self.assertEqual(done.returncode, 3)
-        self.assertIn("at most 20 client connections", done.stdout)
+        self.expect(cluster, 0, "connection_limit_reached", 200)
+        done = cluster.lockctl("lock", "a", "--timeout=3s", "--", "true")
+        self.assertEqual(done.returncode, 123)
+        self.assertIn("at most 20 client connections", done.stderr)
         for connection in connections:
             connection.close()
         self.expect_none(cluster, 0)
