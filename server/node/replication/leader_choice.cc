@@ -48,8 +48,9 @@ bool LeaderChoice::IsAnyVoterReachable() const {
 
 std::vector<NodeId> LeaderChoice::ReachableVoters() const {
   std::vector<NodeId> voters = context_.raft->configuration().voters;
-  std::erase_if(voters,
-                [this](NodeId id) { return id == context_.options.node_id || HasExpired(id); });
+  std::erase_if(voters, [this](NodeId id) {
+    return id == context_.options.node_id || HasWorseCertificate(id);
+  });
   if (IsAnyVoterReachable()) {
     std::erase_if(voters, [this](NodeId id) { return !addresses_.IsKnownToBeReachable(id); });
   }

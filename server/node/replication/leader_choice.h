@@ -64,8 +64,10 @@ class LeaderChoice {
   // Returns true once after an operator's choice. The operator may stop this node next.
   [[nodiscard]] bool TakeUrgentReport() { return std::exchange(has_urgent_report_, false); }
 
-  // Returns true if `peer` reports that its certificate has expired or is revoked.
-  [[nodiscard]] bool HasExpired(NodeId peer) const { return CertificateSecondsOf(peer) == 0u; }
+  // Returns true if `peer` reports that its certificate has expired or is revoked, unlike this node's.
+  [[nodiscard]] bool HasWorseCertificate(NodeId peer) const {
+    return CertificateSecondsOf(peer) == 0u && certificate_seconds_ != 0u;
+  }
   // Returns true if other nodes should campaign before this one.
   [[nodiscard]] bool GivesWay() const;
   // Returns the best successor for a leader that has to leave, or zero if there is none.

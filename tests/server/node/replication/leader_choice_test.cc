@@ -297,6 +297,14 @@ TEST_F(Certificates, NoOtherHandicapMovesTheLeadershipBetweenExpiredNodes) {
   EXPECT_EQ(Elections(), 0u);
 }
 
+TEST_F(Certificates, AStoppingLeaderHandsOverAlthoughAllHaveExpired) {
+  for (int id = 1; id <= 3; ++id) Report(id, 0);
+  env_.RunFor(2'000);
+  env_.node(first_).OnStop();
+  env_.RunFor(50);
+  EXPECT_EQ(Elections(), 1u);
+}
+
 TEST_F(Certificates, AFarLeaderPassesOverAnExpiredNode) {
   ExpireOneFollower();
   env_.SetDistanceMs(first_, 75);
