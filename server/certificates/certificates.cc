@@ -178,6 +178,11 @@ class CertificatesRun {
     if (count == 0) return Unknown("--revoke", name);
     absl::StrAppend(&notes_, "revoked ", count, count == 1 ? " certificate" : " certificates",
                     " of ", name, "\n");
+    if (name == "node") {
+      notes_ +=
+          "Install a new node.crt and node.key on every node before the list, or the nodes reject "
+          "each other.\n";
+    }
     return absl::OkStatus();
   }
 

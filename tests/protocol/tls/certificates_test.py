@@ -634,6 +634,9 @@ class CommandTest(unittest.TestCase):
         subprocess.run("openssl verify -crl_check -CAfile authority.crt -CRLfile authority.crl alice.crt".split(),
                        cwd=self.folder, check=True, capture_output=True)
 
+    def test_revoking_the_nodes_certificate_explains_the_order(self) -> None:
+        self.assertIn("on every node before the list", self.run_command("--revoke=node", "--renew=node"))
+
     def test_a_lost_file_loses_no_revocation_silently(self) -> None:
         alice, bob, node = (self.read(name).serial_number for name in ("alice", "bob", "node"))
         self.run_command("--revoke=alice")
