@@ -53,7 +53,8 @@ std::string LostAndFoundedAlone(ClusterId cluster, NodeId node) {
                       "started without --peers, it has bootstrapped a separate cluster, which "
                       "grants the same locks: stop it, remove it from cluster ",
                       cluster, " (lockctl member remove ", node,
-                      "), add it as a new member, and start it with --rejoin");
+                      "), add it as a new member, and start it with --rejoin. If it has granted "
+                      "locks, run lockctl raise-token-floor with its highest token");
 }
 
 }  // namespace

@@ -200,7 +200,7 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
   if (formation_.is_forming_alone()) {
     Refuse(id, pb::ERROR_CODE_IDENTITY,
            absl::StrCat("node ", options_.node_id,
-                        " was started alone, without --join or --peers, and has formed no cluster; "
+                        " was started alone, without --join or --peers, so it joins no cluster; "
                         "if this persists, see its log"));
     return;
   }

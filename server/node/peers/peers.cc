@@ -93,9 +93,15 @@ void Peers::OnStateChanged() {
               raft.configuration_index());
   // A joining node has no configuration until its log reaches the entry that added it.
   if (formation_.joins()) return;
+  if (MemberWithId(adopted_, context_.options.node_id) != nullptr) return ExitForWrongPeers();
+  has_peers_instead_of_join_ = true;
+}
+
+void Peers::ExitForWrongPeers() {
   context_.outbox.Die(
       kExitWrongDirectory,
-      absl::StrCat("this node was started with different members than cluster ", cluster_id,
+      absl::StrCat("this node was started with different members than cluster ",
+                   formation_.cluster_id(),
                    " was formed with; restart it, and it will use the cluster's members"));
 }
 
@@ -134,6 +140,12 @@ void Peers::LogChanges() {
 
 void Peers::ExitIfExcluded() {
   if (removal_message_) context_.outbox.Die(kExitRemoved, *removal_message_);
+  // Until its log has a configuration, such a node takes its --peers for the voters. It may follow
+  // a leader, but it must not campaign.
+  if (has_peers_instead_of_join_ && context_.raft->configuration_index().is_zero() &&
+      context_.raft->leader_id().is_zero()) {
+    return ExitForWrongPeers();
+  }
   // With --feature-level-max, a node behaves like an older version of lockd. Such a version exits
   // when the cluster's level is too high for it, because it might not understand later entries.
   const uint32_t level = context_.database->feature_level();

@@ -72,8 +72,8 @@ class Peers {
   void set_replayed_through(raft::Index index) { replayed_through_ = index; }
 
   // -- The loop iteration --
-  // Exits if this node was removed, or if the cluster's feature level is above the highest one that
-  // this node may run.
+  // Exits if this node was removed, would campaign among the wrong voters, or may not run at the
+  // cluster's feature level.
   void ExitIfExcluded();
   // Sets `is_stray` if there is evidence. Call it when the node starts to serve.
   void CheckIfStray();
@@ -88,6 +88,7 @@ class Peers {
 
  private:
   void WarnIfUnprotected();
+  void ExitForWrongPeers();
 
   NodeContext& context_;
   Formation formation_;
@@ -101,6 +102,7 @@ class Peers {
   raft::Index replayed_through_;
   LocalTime founds_at_ = kNeverLocal;
   bool has_warned_of_flags_ = false;
+  bool has_peers_instead_of_join_ = false;
   bool has_unapplied_change_ = false;  // at the last FollowLog()
   // A removed node exits one iteration later, so that its last messages and replies are sent.
   std::optional<std::string> removal_message_;

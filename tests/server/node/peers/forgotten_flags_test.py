@@ -30,9 +30,9 @@ def run(*words):
 class Hosts(SecureCluster):
     """Nodes are numbered from 0. Only the first `size` are in --peers, and none runs until `form`."""
 
-    def __init__(self, test, size):
+    def __init__(self, test, size, *flags):
         self.size = size
-        super().__init__(test, 0, "--segment-bytes=1MiB")
+        super().__init__(test, 0, "--segment-bytes=1MiB", *flags)
         self.endpoints, self.peers, self.sites = ([f"{host}:{port}" for host in HOSTS] for port in (7420, 7421, 7422))
         self.founders = self.peers_flag(size) if size > 1 else "--peers="
 
@@ -64,9 +64,6 @@ class Hosts(SecureCluster):
 
     def members(self):
         return json.loads(self.lockctl("member", "list", "--json").stdout or "[]")
-
-    def is_healthy(self, size):
-        return f"{size} of {size} voters are up" in self.lockctl("health").stdout
 
     def wipe(self, node):
         self.kill(node)
@@ -122,7 +119,7 @@ class ForgottenFlagsTest(unittest.TestCase):
     def assert_healthy_under(self, hosts, node_id, size):
         self.assertTrue(eventually(lambda: [each["role"] for each in hosts.members()] == ["voter"] * size), hosts.members())
         self.assertTrue(eventually(lambda: hosts.lockctl("transfer-leadership", str(node_id)).returncode == 0))
-        self.assertTrue(eventually(lambda: hosts.is_healthy(size)))
+        self.assertTrue(eventually(lambda: f"{size} of {size} voters are up" in hosts.lockctl("health").stdout))
         hosts.ask("lock", "other", "--", "true")
 
     def check_unformed(self, node, past):
@@ -140,8 +137,8 @@ class ForgottenFlagsTest(unittest.TestCase):
             self.assert_grants_nothing(hosts, each)
         hosts.wipe(node)
         hosts.start(node, hosts.founders)
-        eventually(lambda: hosts.nodes[node].poll() is not None or hosts.is_healthy(3))
         node_id = node + 1
+        eventually(lambda: hosts.nodes[node].poll() is not None or hosts.lockctl("transfer-leadership", str(node_id)).returncode == 0)
         if past == "wiped" and hosts.nodes[node].poll() is not None:  # The others have registered its first directory.
             hosts.nodes[node].exits(17).await_log("remove the node from the cluster and add it as a new member")
             hosts.wipe(node)
@@ -213,16 +210,13 @@ class ForgottenFlagsTest(unittest.TestCase):
         for age, names in ("young", 1), ("young", 128), ("old", 1):
             with self.subTest(age=age, names=names):
                 try:
-                    hosts = Hosts(self, 1)
+                    hosts = Hosts(self, 1, "--election-timeout-min=2s", "--election-timeout-max=3s")  # Its leader must stay.
                     job = hosts.form(age)
                     hosts.write(25, names)
                     hosts.ask("member", "add", hosts.peers[1])
                     hosts.start(1, hosts.peers_flag(2))
-                    node = hosts.nodes[1]
-                    eventually(lambda: node.poll() is not None or "now has the role voter" in hosts.log(0))
+                    self.assert_healthy_under(hosts, 2, 2)
                     self.assert_serves(hosts, job)
-                    if node.poll() is not None:
-                        self.assertIn("restart it", node.log())
                     hosts.kill(1)
                     hosts.start(1, hosts.peers_flag(2))
                     self.assert_healthy_under(hosts, 2, 2)

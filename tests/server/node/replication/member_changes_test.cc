@@ -140,6 +140,37 @@ TEST(Joining, ANodeThatFormsAClusterAloneIsNotRegistered) {
   EXPECT_TRUE(env.Noted(2, "grants no locks"));
 }
 
+// Its --peers name only one member, with which it must not form a majority.
+TEST(Joining, ANodeWithPeersInsteadOfJoinFollowsButDoesNotCampaign) {
+  for (const bool loses_leader : {false, true}) {
+    Cluster cluster(3);
+    NodeEnv& env = cluster.env;
+    TestClient client(env, env.leader());
+    TestClient::Session session = client.Open(600'000);
+    for (int i = 0; i < 2'000; ++i)
+      client.Acquire(session, absl::StrCat(i, std::string(1'000, 'x')));
+    Change(env, Add(4));
+    env.AddJoiner(4, 1);
+    NodeOptions& options = env.options(4);
+    options.joins = false;
+    options.contact_address.clear();
+    options.bootstrap_members = {env.options(Follower(env)).bootstrap_members[Follower(env) - 1u],
+                                 {.node_id = NodeId{4}, .peer_address = options.peer_address}};
+    env.SetDistanceMs(4, 5);
+    env.Start(4);
+    ASSERT_TRUE(env.RunUntil([&] { return !env.node(4).database().members().empty(); }));
+    ASSERT_TRUE(env.node(4).raft().configuration_index().is_zero());
+    if (loses_leader) {
+      env.Isolate(4);
+      env.RunFor(2'000);
+      EXPECT_TRUE(env.fatal(4).has_value());
+      env.Rejoin(4);
+      env.Start(4);
+    }
+    EXPECT_TRUE(AwaitVoters(env, {1, 2, 3, 4}));
+  }
+}
+
 // Version 0.7.0 could admit a node whose directory says that it was started alone.
 TEST(Joining, AMemberThatWasFirstStartedAloneLeadsWithTheJoinFlag) {
   Cluster cluster(1);
