@@ -79,18 +79,21 @@ void Operations::EndAll() {
   window_ = RequestWindow();
 }
 
-// The close follows the reconcile at once, because a destructor cannot wait long for a reply.
+// The close follows the reconcile at once, because a destructor cannot wait long for a reply. The
+// reconcile covers only the range of the waits, so that it need not list every hold.
 void Operations::WithdrawWaits() {
-  bool has_withdrawn = false;
+  Sequence first = window_.last();
+  Sequence last(0);
   for (Operation& operation : table_.slots()) {
     if (operation.as<Acquiring>() == nullptr || !operation.awaits_outcome() ||
         operation.spec.options.at_least.count() > 0) {
       continue;
     }
+    first = std::min(first, operation.acquire_id);
+    last = std::max(last, operation.acquire_id);
     End(operation);
-    has_withdrawn = true;
   }
-  if (has_withdrawn) reconciler_.Prepare(table_, window_);
+  if (!last.is_zero()) reconciler_.Prepare(table_, window_, first - 1, last);
 }
 
 void Operations::EndAllButGrantsOnTheWay() {
@@ -158,7 +161,7 @@ bool Operations::OnAttachReply(LocalTime now, const pb::AttachSessionReply& repl
   for (const pb::AcquireOutcome& outcome : reply.outcomes()) {
     if (!OnOutcome(now, outcome)) return false;
   }
-  reconciler_.Prepare(table_, window_);
+  reconciler_.Prepare(table_, window_, Sequence(0), window_.last());
   for (const Reconciler::Batch& batch : reconciler_.batches()) {
     if (Request* const request = window_.Find(batch.sequence)) sender_.Send(now, *request);
   }

@@ -31,11 +31,11 @@ bool IsLive(const Operation& operation, const OperationTable& table) {
 
 }  // namespace
 
-void Reconciler::Prepare(const OperationTable& table, RequestWindow& window) {
-  const Sequence watermark = window.last();
+void Reconciler::Prepare(const OperationTable& table, RequestWindow& window, Sequence after,
+                         Sequence watermark) {
   if (!batches_.empty() || watermark.is_zero()) return;
-  const std::vector<Sequence> live = LiveIds(table);
-  Sequence after(0);
+  std::vector<Sequence> live = LiveIds(table);
+  std::erase_if(live, [&](Sequence id) { return id <= after || id > watermark; });
   size_t next = 0;
   do {
     // What does not fit into the window is left to the next attach.

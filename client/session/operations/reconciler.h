@@ -27,10 +27,11 @@ class Reconciler {
     std::vector<Sequence> live{};
   };
 
-  // Adds the reconcile requests to the window. Does nothing if those of an earlier attach are still
-  // unanswered: the earlier requests can be resent unchanged, because the live ids in their ranges
-  // have only become fewer.
-  void Prepare(const OperationTable& table, RequestWindow& window);
+  // Adds reconcile requests for the ids in (`after`, `watermark`] to the window. Does nothing if those
+  // of an earlier attach are still unanswered: the earlier requests can be resent unchanged, because
+  // the live ids in their ranges have only become fewer.
+  void Prepare(const OperationTable& table, RequestWindow& window, Sequence after,
+               Sequence watermark);
   // The batches of the last Prepare(), until all of them are answered.
   [[nodiscard]] const std::vector<Batch>& batches() const { return batches_; }
   // Returns the batch of an unanswered reconcile request.

@@ -93,6 +93,9 @@ TEST(SessionModes, ACloseWithdrawsItsWaitsWithoutWaitingForAReply) {
     SessionHarness harness;
     harness.Open();
     const AcquireOptions daily{.at_least = std::chrono::hours(23)};
+    harness.AcquireAndGrant("older", 40);
+    harness.Acquire("first", kWaitForever);
+    harness.Take<pb::AcquireRequest>();
     const OperationId done = harness.AcquireAndGrant({.claims = {{"done"}}, .options = daily}, 41);
     harness.AcquireAndGrant({.claims = {{"held"}}, .options = daily}, 42);
     harness.Acquire("a", kWaitForever);
@@ -102,7 +105,8 @@ TEST(SessionModes, ACloseWithdrawsItsWaitsWithoutWaitingForAReply) {
     harness.Close();
     if (is_detached) harness.AttachReply(harness.Redial(), 2);
     const pb::ReconcileRequest reconcile = harness.Take<pb::ReconcileRequest>().message;
-    EXPECT_GE(reconcile.watermark(), wait);
+    EXPECT_EQ(reconcile.after(), wait - 4);
+    EXPECT_EQ(reconcile.watermark(), wait);
     EXPECT_EQ(std::vector(reconcile.live_acquire_ids().begin(), reconcile.live_acquire_ids().end()),
               (std::vector{wait - 2, wait - 1}));
     EXPECT_FALSE(harness.Take<pb::CloseSessionRequest>().message.is_unused());
