@@ -104,7 +104,7 @@ void SessionLinks::OnTurn(LinkId link) {
 
 bool SessionLinks::TakeOrAwaitStandby(LinkId link, absl::string_view leader) {
   // A standby may be dead without a sign, so a session does not leave a relay for one.
-  if (standbys_ == nullptr || !session_.server_address().empty()) return false;
+  if (standbys_ == nullptr || session_.is_attached()) return false;
   const LocalTime now = BootClock::Read();
   Entry& entry = entries_.at(link);
   std::string address;

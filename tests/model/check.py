@@ -31,7 +31,8 @@ GIVING_BACK = "CONNECTIONS=2 GIVES_BACK=true"
 CASES = [
     Case("CONNECTIONS=3", "promises"),
     Case("CONNECTIONS=2 TERMS=3 TTL=4", "promises",
-         "never_ends never_held_after_failover no_grace_after_failover no_late_attach_beside_deposed_leader"),
+         "never_ends never_held_after_silence never_held_after_failover no_grace_after_failover "
+         "no_late_attach_beside_deposed_leader"),
     Case("CONNECTIONS=2 TTL=2 GRACE=3", "promises"),
     Case("CONNECTIONS=3 GRACE=0", "promises", "never_ends never_held_after_failover"),
     # The rule of 0.4.0 fails, but only if an attach is late and a leader is deposed.
@@ -45,6 +46,7 @@ CASES = [
     broken("CLIENT_COUNTS_FROM_REPLY"),
     broken("CLIENT_COUNTS_PING_AS_RENEWAL"),
     broken("CLIENT_USES_OLD_CONNECTIONS"),
+    broken("CLIENT_RETURNS_TO_OLD_CONNECTION"),
     Case("CONNECTIONS=2 FAULT=CLIENT_WAITS_FOR_TIMER", "never_early", "holder_knows_first"),
     Case(GIVING_BACK, "promises", "never_given_back"),
     broken("GIVE_BACK_BEFORE_DEADLINE", GIVING_BACK),

@@ -36,6 +36,7 @@ mtype = {
   CLIENT_COUNTS_FROM_REPLY,
   CLIENT_COUNTS_PING_AS_RENEWAL,
   CLIENT_USES_OLD_CONNECTIONS,
+  CLIENT_RETURNS_TO_OLD_CONNECTION,
   CLIENT_WAITS_FOR_TIMER,
   GIVE_BACK_BEFORE_DEADLINE,
   GIVE_BACK_WHILE_PAUSED,
@@ -76,11 +77,12 @@ byte applied_epoch[TERMS + 1];
 
 /* ---- The client ---- */
 
-byte dialled; /* the number of connections so far */
+byte dialled; /* the number of connections on which it has sent an open or attach */
+bool has_returned; /* to the connection before the last */
 byte client_ttl_left, client_grace_left;
 bool reports_held;
 bool is_lost; /* The loss is final. Until then, a late reply can revive the session, as with lockctl --pause. */
-#define IS_IN_USE (!is_lost && (id + 1 == dialled || (id < dialled && FAULT == CLIENT_USES_OLD_CONNECTIONS)))
+#define IS_IN_USE (!is_lost && (id + 1 + has_returned == dialled || (id < dialled && FAULT == CLIENT_USES_OLD_CONNECTIONS)))
 #define IS_BEFORE_DEADLINE (client_ttl_left > 0 && (GRACE == 0 || client_grace_left > 0))
 
 inline send(kind) {
@@ -99,8 +101,13 @@ inline credit(applies, left, duration) {
 /* The client's end of a connection. */
 proctype Client(byte id) {
   do
-  /* It abandons the previous connection, and opens or attaches on this one. */
-  :: d_step { dialled == id && !is_lost -> dialled++; send(ATTACH) }
+  /* It opens or attaches on this connection. Until then it uses the previous one, however long that has been silent. */
+  :: d_step { dialled == id && !is_lost -> dialled++; has_returned = false; send(ATTACH) }
+  :: d_step {
+       FAULT == CLIENT_RETURNS_TO_OLD_CONNECTION && dialled == id + 2 && !has_returned && it.request == PING && it.stage == ANSWERED ->
+       has_returned = true; it.stage = IDLE;
+       printf("connection %d: the client gets a late reply, and returns to this connection\n", id)
+     }
   /* It has the reply to the attach, and so it knows the epoch. */
   :: d_step { IS_IN_USE && it.stage == IDLE -> send(KEEP_ALIVE) }
   :: d_step { IS_IN_USE && it.stage == IDLE -> send(PING) }
@@ -257,6 +264,7 @@ ltl promises { [] !(has_ended && (IS_BEFORE_DEADLINE || reports_held || (was_giv
 ltl never_ends { [] !has_ended }
 ltl never_given_back { [] !was_given_back }
 ltl never_held_after_failover { [] !(reports_held && second.leader == 2 && second.stage == IDLE) }
+ltl never_held_after_silence { [] !(reports_held && dialled == 1 && first.age > 0 && first.stage == ANSWERED) }
 ltl no_grace_after_failover { [] !(grace_left > 0 && second.leader == 2 && second.attach_epoch == 2) }
 ltl no_late_attach_beside_deposed_leader {
   [] !(first.leader == 2 && first.is_closed && second.leader == 1 && second.request == PING && second.stage == ANSWERED)

@@ -262,6 +262,7 @@ void SimClient::CarryOut(client::SessionActions actions) {
     network_->Send(links_.at(link), options_.host, client::RequestEncoder::LeaderPoll());
   }
   if (!actions.send.empty()) {
+    if (!fsm_->is_attached()) attach_link_ = actions.send_link;
     const auto found = links_.find(actions.send_link);
     if (found != links_.end()) {
       if (sent_.size() < kSentBytesKept) sent_ += actions.send;
@@ -600,7 +601,11 @@ void SimClient::OnBytes(LinkId link, std::string bytes) {
   InProcess([this, link, bytes = std::move(bytes)] {
     const auto found = fsm_links_.find(link);
     if (found == fsm_links_.end()) return;
+    const LocalTime deadline = fsm_->lease().deadline();
     fsm_->OnBytes(clock_.Now(), found->second, bytes);
+    LOCKD_CHECK(fsm_->lease().deadline() == deadline || found->second == attach_link_,
+                "OneConnectionCounts: client ", options_.host,
+                " has credited a reply after an attach on another connection");
     ScheduleTurn();
   });
 }

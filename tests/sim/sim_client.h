@@ -195,6 +195,7 @@ class SimClient : public ClientProcess, public Host {
   std::unique_ptr<client::SessionFsm> fsm_;
   std::map<client::LinkId, LinkId> links_;  // the machine's names to the network's
   std::map<LinkId, client::LinkId> fsm_links_;
+  client::LinkId attach_link_;  // of the last open or attach
   std::string sent_;
   std::vector<Task> tasks_;
   std::map<client::OperationId, Proclaimed> proclaimed_;  // not answered yet

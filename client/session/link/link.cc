@@ -50,15 +50,12 @@ void Link::WriteTo(pb::SessionTicket* ticket) const {
 
 // ---- Time
 
-// Leaves the node if it has timed out, and starts the requests and dials that are due.
+// Searches if the node has timed out, and starts the requests and dials that are due.
 void Link::OnTime(LocalTime now, const Stake& stake) {
-  if (state_ != State::kSearching && now >= SilentAt(stake)) {
-    LOCKD_REACH(kClientGivesUpSilentNode);
-    context_.endpoint_errors.NoteSilence(server_address_, kSlowNode);
-    give_ups_ = std::min(give_ups_ + 1, kGiveUpsMax);
-    silent_leader_ = leader_;
-    Retry(now);
-    finder_.set_patience_ns(0);  // Other nodes may be silent too.
+  if (state_ != State::kSearching) {
+    const bool gives_up = now >= GiveUpAt(stake);
+    if (!is_silent_ && (gives_up || now >= SilentAt(stake))) OnSilence(now);
+    if (gives_up) Disconnect();
   }
   finder_.OnTime(now);
   if (state_ == State::kSearching) return;
@@ -66,14 +63,25 @@ void Link::OnTime(LocalTime now, const Stake& stake) {
   if (renews) SendKeepAlive(now);
   // If both are equally frequent, they share a write, and both sides wake up less often.
   const bool pings_too =
-      renews && is_attached() && timeouts_.grace_ping_ns >= timeouts_.keep_alive_ns;
+      renews && has_epoch() && timeouts_.grace_ping_ns >= timeouts_.keep_alive_ns;
   if (pings_too || now >= PingAt(stake)) SendPing(now);
   if (stake.needs_feature_level && is_attached() && members_request_id_ == 0) AskForMembers(now);
 }
 
+void Link::OnSilence(LocalTime now) {
+  LOCKD_REACH(kClientGivesUpSilentNode);
+  context_.endpoint_errors.NoteSilence(server_address_, kSlowNode);
+  give_ups_ = std::min(give_ups_ + 1, kGiveUpsMax);
+  silent_leader_ = leader_;
+  is_silent_ = true;
+  finder_.set_patience_ns(0);  // Other nodes may be silent too.
+  finder_.OnFailure(now, relayed_to_ == server_address_ ? "" : relayed_to_);
+}
+
 LocalTime Link::NextWakeup(const Stake& stake) const {
   if (state_ == State::kSearching) return finder_.NextWakeup();
-  return std::min({keep_alive_at_, PingAt(stake), SilentAt(stake), finder_.NextWakeup()});
+  return std::min(
+      {keep_alive_at_, PingAt(stake), SilentAt(stake), GiveUpAt(stake), finder_.NextWakeup()});
 }
 
 // Returns when the next ping is due, or kNeverLocal. Pings write nothing to the log. They keep the
@@ -81,7 +89,7 @@ LocalTime Link::NextWakeup(const Stake& stake) const {
 // the failure of an idle node. While a reply is late, they tell a slow commit from a silent node.
 LocalTime Link::PingAt(const Stake& stake) const {
   LocalTime at = kNeverLocal;
-  if (timeouts_.grace_ping_ns > 0 && is_attached()) {
+  if (timeouts_.grace_ping_ns > 0 && has_epoch()) {
     at = pinged_at_ + RenewalIntervalNs(timeouts_.grace_ping_ns);
   }
   const LocalTime since = WaitingSince(stake);
@@ -90,7 +98,7 @@ LocalTime Link::PingAt(const Stake& stake) const {
     const int64_t half_ns = timeouts_.silence_ns / 2;
     at = std::min(at, std::max(since + half_ns, busy_until_ - half_ns));
   }
-  if (stake.can_be_lost && is_attached()) {
+  if (stake.can_be_lost && has_epoch()) {
     const LocalTime quiet_since = since == kNeverLocal ? heard_at_ : since;
     const int64_t every_ns =
         relies_on_standbys_ ? timeouts_.standby_ping_ns : timeouts_.quiet_ping_ns;
@@ -106,26 +114,29 @@ LocalTime Link::PingAt(const Stake& stake) const {
 // Returns the time since which the node has owed a reply and has sent nothing. Returns kNeverLocal
 // if no reply is outstanding.
 LocalTime Link::WaitingSince(const Stake& stake) const {
-  LocalTime since = is_attached() ? stake.unanswered_since : kNeverLocal;
+  LocalTime since = has_epoch() ? stake.unanswered_since : kNeverLocal;
   if (!controls_.empty()) since = std::min(since, controls_.front().sent_at);
   return since == kNeverLocal ? kNeverLocal : std::max(since, heard_at_);
 }
 
 LocalTime Link::SilentAt(const Stake& stake) const {
   const LocalTime since = WaitingSince(stake);
-  if (since == kNeverLocal) return kNeverLocal;
+  if (since == kNeverLocal || is_silent_) return kNeverLocal;
   int64_t silence_ns = std::min(timeouts_.silence_ns << give_ups_, timeouts_.silence_ns_max);
-  if (!is_attached()) {
+  if (!has_epoch()) {
     silence_ns *= 2;  // The node has just replied, and a relay has yet to dial the leader.
   } else if (relies_on_standbys_ && stake.unanswered_since == kNeverLocal) {
     silence_ns = std::max(silence_ns, timeouts_.standby_silence_ns);
   }
-  const LocalTime at = std::max(busy_until_, since + silence_ns + context_.round_trip_ns);
-  // Other frames prove only that the node is alive, so the oldest request has a limit of its own.
-  LocalTime oldest = is_attached() ? stake.oldest_sent_at : kNeverLocal;
+  return std::max(busy_until_, since + silence_ns + context_.round_trip_ns);
+}
+
+// Other frames prove only that the node is alive, so the oldest request has a limit of its own.
+LocalTime Link::GiveUpAt(const Stake& stake) const {
+  LocalTime oldest = has_epoch() ? stake.oldest_sent_at : kNeverLocal;
   if (!controls_.empty()) oldest = std::min(oldest, controls_.front().sent_at);
-  if (oldest == kNeverLocal) return at;
-  return std::min(at, oldest + timeouts_.answer_ns + context_.round_trip_ns);
+  if (oldest == kNeverLocal) return kNeverLocal;
+  return oldest + timeouts_.answer_ns + context_.round_trip_ns;
 }
 
 // ---- The connection
@@ -227,7 +238,17 @@ bool Link::NextFrame(LocalTime now, FrameView* frame) {
   if (result == FrameDecoder::Result::kNeedMore) return false;
   // Only complete frames count. After a corrupt length field, bytes arrive but no frame ever does.
   heard_at_ = now;
-  if (result == FrameDecoder::Result::kFrame) return true;
+  if (result == FrameDecoder::Result::kFrame) {
+    if (std::exchange(is_silent_, false)) {
+      if (has_epoch()) {
+        finder_.OnServed();
+        context_.endpoint_errors.Clear();
+      }
+      finder_.Stop();
+      SetRelayedTo(now, relayed_to_);
+    }
+    return true;
+  }
   context_.endpoint_errors.Note(server_address_, decoder_.status().message());
   Retry(now);
   return false;
@@ -236,6 +257,7 @@ bool Link::NextFrame(LocalTime now, FrameView* frame) {
 void Link::Disconnect() {
   if (state_ != State::kSearching) context_.actions.Close(id_);
   state_ = State::kSearching;
+  is_silent_ = false;
   context_.actions.send.clear();
   controls_.clear();
   members_request_id_ = 0;
@@ -264,7 +286,7 @@ void Link::Retry(LocalTime now, std::string hint, int64_t at_least_ms) {
 // A node that names a leader and still cannot attach the session would win every further search.
 // Standbys already are connections to the other nodes.
 void Link::OnLeaderLost(LocalTime now, std::string hint, int64_t at_least_ms) {
-  if (!offers_poll_ || context_.config.has_standbys || !(is_attached() || hint.empty())) {
+  if (!offers_poll_ || context_.config.has_standbys || !(has_epoch() || hint.empty())) {
     return Retry(now, std::move(hint), at_least_ms);
   }
   LeaderFinder::Found used{.link = id_,
@@ -344,7 +366,7 @@ void Link::SendKeepAlive(LocalTime now) {
   context_.encoder->KeepAlive(context_.actions.send, request_id, context_.session_id, transmission,
                               &context_.acknowledgements);
   ScheduleKeepAlive(now);
-  if (now >= ask_for_members_at_) AskForMembers(now);
+  if (now >= ask_for_members_at_ && !is_silent_) AskForMembers(now);
 }
 
 // With the member list, the session can find the cluster even after all its endpoints are replaced.
@@ -357,10 +379,10 @@ void Link::AskForMembers(LocalTime now) {
 // Before the attach is answered, the ping has epoch 0 and no transmission. Its reply is an error,
 // which still shows that the leader lives.
 void Link::SendPing(LocalTime now) {
-  const uint64_t transmission = is_attached() ? next_transmission_++ : 0;
+  const uint64_t transmission = has_epoch() ? next_transmission_++ : 0;
   const uint32_t request_id = NewControl(now, Opcode::kPing, transmission);
   context_.encoder->Ping(context_.actions.send, request_id, context_.session_id,
-                         is_attached() ? epoch_ : ConnectionEpoch{0}, transmission);
+                         has_epoch() ? epoch_ : ConnectionEpoch{0}, transmission);
   pinged_at_ = now;
 }
 

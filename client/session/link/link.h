@@ -1,13 +1,16 @@
 // Link keeps a session attached to the leader, directly or through a relay. It opens or attaches
 // the session at the node that LeaderFinder has found, and renews the lease. It leaves a node that
-// is silent, has lost the leader, or violates the protocol. A slow reply is not silence as long as
-// the leader answers pings.
+// has lost the leader, or violates the protocol.
 //
 //                a usable hello                reply
 //   searching ───────────────────► attaching ────────► attached
 //       ▲                              │                   │
 //       └──────────────────────────────┴───────────────────┘
-//               closed, refused, silent, or NOT_LEADER
+//                   closed, refused, or NOT_LEADER
+//
+// If the node is silent, even to pings, Link searches beside the connection. A frame on it ends the
+// search. If the search ends first, Link closes the connection before it attaches elsewhere, so no
+// late reply can extend the lease (docs/internals/model.md).
 //
 // Link knows the session's operations only through their summary, Stake (context.h). SessionFsm
 // passes Link every frame that does not belong to an operation. If a frame handler returns false,
@@ -113,7 +116,8 @@ class Link {
 
   [[nodiscard]] LinkId id() const { return id_; }  // of the latest connection that was used
   [[nodiscard]] bool awaits_standby_hello() const { return awaits_standby_hello_; }
-  [[nodiscard]] bool is_attached() const { return state_ == State::kAttached; }
+  // A session with a silent node does not count as attached, so that its requests wait.
+  [[nodiscard]] bool is_attached() const { return has_epoch() && !is_silent_; }
   // Returns the address of the current node, or an empty string during a search.
   [[nodiscard]] const std::string& server_address() const { return server_address_; }
   // Requires is_attached().
@@ -135,7 +139,10 @@ class Link {
     bool has_acquire = false;
   };
 
+  [[nodiscard]] bool has_epoch() const { return state_ == State::kAttached; }
+
   // link.cc
+  void OnSilence(LocalTime now);
   // Makes this the session's connection.
   void Use(LocalTime now, LinkId link, absl::string_view address, const LinkIdentity& identity);
   void OnHello(LocalTime now, const NodeHello& hello);
@@ -155,6 +162,7 @@ class Link {
   [[nodiscard]] LocalTime PingAt(const Stake& stake) const;
   [[nodiscard]] LocalTime WaitingSince(const Stake& stake) const;
   [[nodiscard]] LocalTime SilentAt(const Stake& stake) const;
+  [[nodiscard]] LocalTime GiveUpAt(const Stake& stake) const;
 
   // link_replies.cc
   bool OnOpenReply(LocalTime now, const Control& control, const pb::OpenSessionReply& reply);
@@ -175,6 +183,7 @@ class Link {
   LeaderFinder finder_;
 
   State state_ = State::kSearching;
+  bool is_silent_ = false;
   LinkId id_;
   bool offers_poll_ = false;
   bool was_standby_ = false;

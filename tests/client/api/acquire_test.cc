@@ -239,8 +239,10 @@ TEST_F(ClientAcquire, AHoldReportsEveryChange) {
     const StateCallback removed(result.lock, [](SessionState) { ADD_FAILURE(); });
   }
   for (int i = 0; i < 2; ++i) {
-    Outage(6s);
+    cluster_.SetUnreachable(true);
+    cluster_.Advance(6s);
     EXPECT_EQ(result.lock.state(), SessionState::kJeopardy);
+    cluster_.SetUnreachable(false);
     ASSERT_TRUE(
         cluster_.AdvanceUntil([&] { return result.lock.state() == SessionState::kHealthy; }, 3s));
   }

@@ -62,6 +62,7 @@ void SessionHarness::Turn() {
   for (const LinkId link : actions.close) Forget(link);
   links_.insert(links_.end(), actions.dial.begin(), actions.dial.end());
   dials_ += actions.dial.size();
+  used_link_ = actions.send_link;
   if (!dial_.has_value() && !links_.empty()) dial_ = links_.front();
   if (!actions.send.empty()) {
     EXPECT_THAT(links_, testing::Contains(testing::Field(&Dial::link, actions.send_link)));
@@ -167,6 +168,10 @@ void SessionHarness::Open() {
 
 Sent<pb::AttachSessionRequest> SessionHarness::Redial(uint64_t node_id) {
   if (!dial_.has_value()) AdvanceToWakeup();
+  if (dial_.has_value() && dial_->link == used_link_) {
+    while (links_.back().link == used_link_) AdvanceToWakeup();
+    Focus(links_.back());
+  }
   Connect();
   Take<pb::ClientHello>();
   Hello(node_id, node_id);

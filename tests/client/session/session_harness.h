@@ -81,7 +81,7 @@ class SessionHarness {
   void Focus(const Dial& dial);  // makes this open link the one that the verbs use
   // All of the above, with a fresh session.
   void Open();
-  // After a disconnect: dial, connect, hello, and the attach is taken. Not yet answered.
+  // After a disconnect or a silence: dial, connect, hello, and the attach is taken. Not yet answered.
   Sent<pb::AttachSessionRequest> Redial(uint64_t node_id = 1);
   void AttachReply(const Sent<pb::AttachSessionRequest>& attach, uint64_t epoch,
                    const std::vector<pb::AcquireOutcome>& outcomes = {},
@@ -222,6 +222,7 @@ class SessionHarness {
   std::deque<Frame> frames_;
   uint32_t members_request_id_ = 0;
   std::optional<Dial> dial_;
+  LinkId used_link_;
   std::vector<Dial> links_;
   size_t dials_ = 0;
   std::map<OperationId, AcquireDone> acquires_;

@@ -231,14 +231,63 @@ TEST(SessionLink, ANotLeaderPushMovesIt) {
   EXPECT_EQ(harness.dialed()->address, "node-b:1");
 }
 
-TEST(SessionLink, ASilentServerIsLeftWhileSomethingIsUnanswered) {
+TEST(SessionLink, SearchesIfTheServerIsSilentWhileSomethingIsUnanswered) {
   SessionHarness harness;
   harness.Open();
   harness.Acquire("a", 0);
   harness.Advance(499);
-  EXPECT_TRUE(harness.dialed().has_value());
+  EXPECT_TRUE(harness.fsm().is_attached());
   harness.Advance(1);
-  EXPECT_FALSE(harness.dialed().has_value());
+  EXPECT_FALSE(harness.fsm().is_attached());
+}
+
+class SilentServer : public ::testing::Test, protected SessionHarness {
+ protected:
+  // Leaves a keep-alive unanswered until the session dials beside its connection.
+  SilentServer() {
+    Open();
+    old_ = *dialed();
+    while (NothingSent()) AdvanceToWakeup();
+    keep_alive_ = Take<pb::KeepAliveRequest>();
+    deadline_ = fsm().lease().deadline();
+    while (links().size() == 1) AdvanceToWakeup();
+  }
+
+  Dial old_;
+  Sent<pb::KeepAliveRequest> keep_alive_;
+  LocalTime deadline_;
+};
+
+TEST_F(SilentServer, EndsTheSearchIfItAnswersFirst) {
+  Advance(2'500);
+  KeepAliveReply(keep_alive_);
+  EXPECT_TRUE(fsm().IsAttachedOn(old_.link));
+  EXPECT_GT(fsm().lease().deadline(), deadline_);
+  EXPECT_EQ(links().size(), 1u);
+}
+
+TEST_F(SilentServer, GetsNoNewRequestUntilItAnswers) {
+  Focus(old_);
+  Acquire("a", 0);
+  EXPECT_TRUE(NothingSent());
+  KeepAliveReply(keep_alive_);
+  Take<pb::AcquireRequest>();
+}
+
+TEST_F(SilentServer, IsClosedAndIgnoredOnceAnAttachIsSentElsewhere) {
+  Redial();
+  ASSERT_EQ(links().size(), 1u);
+  EXPECT_NE(links().front().link, old_.link);
+  Focus(old_);
+  KeepAliveReply(keep_alive_);
+  EXPECT_EQ(fsm().lease().deadline(), deadline_);
+}
+
+TEST_F(SilentServer, IsClosedAtTheLimitForARequest) {
+  Advance(5'400);
+  EXPECT_EQ(links().front().link, old_.link);
+  Advance(100);
+  EXPECT_NE(links().front().link, old_.link);
 }
 
 // Else an overloaded leader would be left, and met again, by all its clients for ever.
@@ -251,7 +300,7 @@ TEST(SessionLink, AServerThatWasSlowBeforeGetsMoreTimeUntilItHasRenewedTheSessio
   };
   const auto leaves_after_ms = [&harness] {
     const LocalTime from = harness.now();
-    while (harness.dialed().has_value()) harness.AdvanceToWakeup();
+    while (harness.fsm().is_attached()) harness.AdvanceToWakeup();
     return (harness.now() - from) / kNanosPerMilli;
   };
   next_keep_alive();
@@ -273,10 +322,10 @@ TEST(SessionLink, TheNextLeaderDoesNotGetTheTimeOfTheOneThatWasSilent) {
   harness.Acquire("a", 0);
   harness.Take<pb::AcquireRequest>();
   harness.Advance(500);
-  ASSERT_FALSE(harness.dialed().has_value());
+  ASSERT_FALSE(harness.fsm().is_attached());
   harness.AttachReply(harness.Redial(/*node_id=*/2), 2);
   harness.Advance(500);  // the acquire was sent again
-  EXPECT_FALSE(harness.dialed().has_value());
+  EXPECT_FALSE(harness.fsm().is_attached());
 }
 
 // A host name and the number that it stands for are one node.
@@ -290,9 +339,9 @@ TEST(SessionLink, ASilentNodeIsTheSameUnderItsOtherAddress) {
   harness.Advance(500);
   harness.AttachReply(harness.Redial(), 2);
   harness.Advance(999);  // it was slow, so it gets twice the time
-  EXPECT_TRUE(harness.dialed().has_value());
+  EXPECT_TRUE(harness.fsm().is_attached());
   harness.Advance(1);
-  EXPECT_FALSE(harness.dialed().has_value());
+  EXPECT_FALSE(harness.fsm().is_attached());
 }
 
 TEST(SessionLink, AQuietServerIsAskedWhetherItLivesWhileThereIsSomethingToLose) {
@@ -319,10 +368,10 @@ TEST(SessionLink, AServerWhoseFrameNeverEndsIsLeft) {
   for (int i = 0; i < 4; ++i) {
     harness.fsm().OnBytes(harness.now(), harness.dialed()->link, bytes);
     harness.Advance(100);
-    ASSERT_TRUE(harness.dialed().has_value());
+    ASSERT_TRUE(harness.fsm().is_attached());
   }
   harness.Advance(100);
-  EXPECT_FALSE(harness.dialed().has_value());
+  EXPECT_FALSE(harness.fsm().is_attached());
 }
 
 TEST(SessionLink, AnIdleServerIsNotLeft) {

@@ -274,7 +274,7 @@ TEST_F(FakeClusterTest, AnswersComeLate) {
 TEST_F(FakeClusterTest, AnswersThatComeTooLateAreNone) {
   const BlockingSession session = Open({.ttl = 10s});
   const AcquireResult result = session.Acquire("invoice");
-  cluster_.DelayAnswers(3s);
+  cluster_.DelayAnswers(7s);
   cluster_.Advance(1min);
   EXPECT_FALSE(result.lock.held());
   cluster_.DelayAnswers(0s);

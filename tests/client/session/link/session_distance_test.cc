@@ -57,12 +57,13 @@ TEST_P(SessionDistance, AShortWaitGetsAFreeLock) {
   EXPECT_EQ(harness.Done(acquire).status, AcquireStatus::kGranted);
 }
 
-TEST_P(SessionDistance, StillLeavesASilentNode) {
+TEST_P(SessionDistance, StillNoticesASilentNode) {
   SessionHarness harness;
   ASSERT_NO_FATAL_FAILURE(Open(harness));
   harness.Acquire("a", kWaitForever);
   harness.Advance(500);
-  EXPECT_FALSE(AwaitReply(harness));
+  ASSERT_TRUE(AwaitReply(harness));
+  EXPECT_FALSE(harness.fsm().is_attached());
 }
 
 TEST(SessionRenewals, ALimitedIntervalShrinksWithTheDistanceAndCoversTheGrace) {
