@@ -82,6 +82,8 @@ inline constexpr Metric kMetrics[] = {
      "Number of watch requests waiting for lock events"},
     {"client_connections", MetricKind::kGauge, MetricUnit::kCount, "",
      "Number of open connections on this node's client port"},
+    {"spare_connections", MetricKind::kGauge, MetricUnit::kCount, "",
+     "Number of open connections on this node's client port that clients keep for a failover"},
     {"plain_connections", MetricKind::kGauge, MetricUnit::kCount, "",
      "Number of open connections on this node's client port that do not use TLS"},
     {"locks_granted", MetricKind::kCounter, MetricUnit::kCount, "",

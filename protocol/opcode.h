@@ -36,6 +36,9 @@ inline constexpr uint64_t kClientFeatureRelay = 16;
 // The client may repeat its hello. The node replies when it knows a leader, or after kLeaderPollMs.
 inline constexpr uint64_t kClientFeatureLeaderPoll = 32;
 inline constexpr int64_t kLeaderPollMs = 500;
+// From this hello or a poll until the next request, the connection is a spare: the node counts it
+// apart from the others, and sends it another hello whenever there is a new leader.
+inline constexpr uint64_t kClientFeatureSpare = 64;
 
 // Bits of PeerHello.features: what a node understands beyond its version.
 inline constexpr uint64_t kPeerFeatureDigests = 1;  // digest-report, digest-verdict

@@ -22,10 +22,9 @@ ClientConnections::~ClientConnections() {
 }
 
 void ClientConnections::Accept(tcp::socket socket, bool wants_node) {
+  MakeRoom();
   while (*open_sockets_ >= limits_.displacing_from() && !provisional_.empty()) {
-    const std::shared_ptr<FrameConnection> oldest = connections_.at(*provisional_.begin());
-    RefuseProvisional(oldest->id());
-    oldest->Close();  // It must not linger.
+    Displace(*provisional_.begin());
   }
   if (*open_sockets_ >= limits_.sockets_max()) return;  // closed by its destructor
   if (handshakes_ == nullptr) {
@@ -96,7 +95,7 @@ bool ClientConnections::HasRoomFor(node::ConnectionRank rank) const {
   return *open_sockets_ < limits_.ConnectionsFor(rank) + undecided;
 }
 
-void ClientConnections::RefuseProvisional(uint64_t id) {
+void ClientConnections::RefuseAsFull(uint64_t id) {
   pb::Reason reason;
   reason.set_code(pb::ERROR_CODE_RESOURCE_EXHAUSTED);
   reason.set_message(absl::StrCat("this node serves at most ", limits_.connections_max,
@@ -108,7 +107,20 @@ void ClientConnections::RefuseProvisional(uint64_t id) {
   on_input_();
 }
 
+void ClientConnections::Displace(uint64_t id) {
+  const std::shared_ptr<FrameConnection> connection = connections_.at(id);
+  RefuseAsFull(id);
+  connection->Close();  // It must not linger.
+}
+
+void ClientConnections::MakeRoom() {
+  while (!spares_.empty() && *open_sockets_ + spares_.size() >= limits_.displacing_from()) {
+    Displace(*spares_.begin());
+  }
+}
+
 void ClientConnections::Forget(uint64_t id) {
+  *open_sockets_ += spares_.erase(id);  // Its close subtracts it.
   connections_.erase(id);
   provisional_.erase(id);
 }
@@ -138,6 +150,7 @@ void ClientConnections::Carry(const node::ClientOutput& output) {
 }
 
 void ClientConnections::CloseAll() {
+  *open_sockets_ += std::exchange(spares_, {}).size();
   for (auto& [id, connection] : connections_) connection->Close();
   connections_.clear();
   provisional_.clear();
@@ -148,14 +161,24 @@ void ClientConnections::AppendTo(FrameConnections* all) const {
 }
 
 void ClientConnections::OnConnectionFrame(FrameConnection& connection, const FrameView& frame) {
-  if (provisional_.contains(connection.id()) && !node::NeedsNoRank(frame.header.opcode)) {
+  const uint64_t id = connection.id();
+  const bool is_hello = frame.header.opcode == Opcode::kHello;
+  if (!is_hello && !spares_.empty() && spares_.erase(id) > 0) {
+    if (!HasRoomFor(node::ConnectionRank::kNew)) provisional_.insert(id);
+    ++*open_sockets_;
+  }
+  if (provisional_.contains(id) && !node::NeedsNoRank(frame.header.opcode)) {
     if (!HasRoomFor(node::RankOfRequest(frame, node_->database()))) {
-      RefuseProvisional(connection.id());
+      RefuseAsFull(id);
       return;
     }
-    provisional_.erase(connection.id());
+    provisional_.erase(id);
   }
-  node_->OnClientFrame(ConnectionId(connection.id()), frame);
+  node_->OnClientFrame(ConnectionId(id), frame);
+  if (is_hello && node_->IsSpareClient(ConnectionId(id)) && spares_.insert(id).second) {
+    provisional_.erase(id);
+    --*open_sockets_;
+  }
   on_input_();
 }
 

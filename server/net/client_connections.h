@@ -9,6 +9,9 @@
 // oldest gives way when sockets run out, so idle ones keep no holder out. Operators are served on
 // provisional connections.
 //
+// A *spare* (server/node/clients/client_links.h) is not among the open sockets that the limits count.
+// Its first request admits it like a new connection. When sockets run out, spares give way first.
+//
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_CLIENT_CONNECTIONS_H_
 #define LOCKD_SERVER_NET_CLIENT_CONNECTIONS_H_
@@ -69,10 +72,13 @@ class ClientConnections final : public FrameConnectionHandler {
   // Delivers the input of paused connections, as far as the node admits it in this iteration.
   void ResumePaused();
   void Carry(const node::ClientOutput& output);
+  // Closes spares until another socket may be opened.
+  void MakeRoom();
   void CloseAll();
   void AppendTo(FrameConnections* all) const;
 
   [[nodiscard]] size_t size() const { return connections_.size(); }
+  [[nodiscard]] size_t spares() const { return spares_.size(); }
   // What ClientLimits::connections_max counts; others may add theirs.
   [[nodiscard]] const std::shared_ptr<size_t>& open_sockets() const { return open_sockets_; }
 
@@ -89,7 +95,8 @@ class ClientConnections final : public FrameConnectionHandler {
   [[nodiscard]] node::Credentials CredentialsOf(const SecuredSocket& socket) const;
   void Refuse(SecuredSocket socket, const pb::Reason& reason);
   [[nodiscard]] bool HasRoomFor(node::ConnectionRank rank) const;
-  void RefuseProvisional(uint64_t id);
+  void RefuseAsFull(uint64_t id);
+  void Displace(uint64_t id);
   void Forget(uint64_t id);
 
   const ClientLimits limits_;
@@ -102,6 +109,7 @@ class ClientConnections final : public FrameConnectionHandler {
   uint64_t next_id_ = 1;
   absl::flat_hash_map<uint64_t, std::shared_ptr<FrameConnection>> connections_;
   absl::btree_set<uint64_t> provisional_;
+  absl::btree_set<uint64_t> spares_;
   // Sockets open in all, lingering ones included.
   std::shared_ptr<size_t> open_sockets_ = std::make_shared<size_t>(0);
 };

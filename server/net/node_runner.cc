@@ -308,7 +308,10 @@ void NodeRunner::CarryOut(std::optional<storage::LogWrite>* own_write) {
   }
   for (storage::SnapshotJob& job : actions.snapshot_jobs) executor_->Submit(std::move(job));
   for (node::Discard& state : actions.discards) executor_->Destroy(std::move(state));
-  for (const node::RelayOutput& output : actions.relays) relays_->Carry(output);
+  for (const node::RelayOutput& output : actions.relays) {
+    clients_->MakeRoom();
+    relays_->Carry(output);
+  }
   SendToClients();
   if (actions.has_stopped && on_stopped_) Linger();
   ArmTimer(actions.next_wakeup);
@@ -372,6 +375,7 @@ void NodeRunner::RefreshMetrics() {
   metrics.Set("process_cpu_us", ProcessCpuUs());
   metrics.Set("process_written_bytes", ProcessWrittenBytes());
   metrics.Set("client_connections", clients_->size());
+  metrics.Set("spare_connections", clients_->spares());
   if (identity_ != nullptr) MeasureTls(metrics);
   if (callbacks_.on_measure) callbacks_.on_measure(metrics);
 }

@@ -147,6 +147,9 @@ void Node::OnClientUntrusted(ConnectionId connection, absl::string_view message)
 size_t Node::ClientFrameBytesMax(ConnectionId connection) const {
   return impl_->clients.links().FrameBytesMax(connection);
 }
+bool Node::IsSpareClient(ConnectionId connection) const {
+  return impl_->clients.links().IsSpare(connection);
+}
 bool Node::AdmitsClientInput(ConnectionId connection) {
   return impl_->clients.intake().Admits(connection);
 }

@@ -73,6 +73,7 @@ class Node {
   void OnClientUntrusted(ConnectionId connection, absl::string_view message);
   // Largest frame that the decoder of this connection may accept now (hello first).
   [[nodiscard]] size_t ClientFrameBytesMax(ConnectionId connection) const;
+  [[nodiscard]] bool IsSpareClient(ConnectionId connection) const;
   // Backpressure (clients/intake.h). The driver asks before it reads from a connection and before
   // it delivers a frame, and pauses the connection if the result is false. Before each OnTime, it
   // resumes the connections that NextClientToResume returns, one after the other. A driver that

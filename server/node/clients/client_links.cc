@@ -44,13 +44,18 @@ void ClientLinks::OnConnected(ConnectionId id, Credentials credentials) {
   if (context_.is_stopping) Refuse(id, pb::ERROR_CODE_UNAVAILABLE, "this node is stopping");
 }
 
-bool ClientLinks::OnFrame(ConnectionId id, const FrameView& frame) {
+bool ClientLinks::OnFrame(ConnectionId id, const FrameView& frame,
+                          absl::FunctionRef<bool()> has_room_for_spare) {
   Connection* const found = Find(id);
   if (found == nullptr) return false;
   Connection& connection = *found;
   frame_deadlines_.OnWhole(id);
   const FrameHeader& header = frame.header;
   const bool is_hello = header.opcode == Opcode::kHello;
+  const auto make_spare = [&] {
+    connection.is_spare = (connection.features & kClientFeatureSpare) != 0 &&
+                          (connection.is_spare || has_room_for_spare());
+  };
   if (connection.is_relay && header.opcode == Opcode::kReason) {
     Distrust(id, "the relaying node no longer trusts this client");
   } else if (!IsClientRequest(header.opcode)) {
@@ -63,34 +68,37 @@ bool ClientLinks::OnFrame(ConnectionId id, const FrameView& frame) {
   } else if (connection.is_parked && !is_hello) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL, kOnlyAHello);
   } else if (is_hello && (connection.features & kClientFeatureLeaderPoll) != 0) {
-    OnPoll(id, connection);
+    if (OnPoll(id, connection)) make_spare();
   } else if (is_hello == connection.is_greeted) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL,
            is_hello ? "received a second hello" : "the first frame must be a hello");
   } else if (is_hello) {
-    OnHello(id, connection, frame);
+    if (!OnHello(id, connection, frame)) return false;
+    make_spare();
+    SendHello(id, header.request_id, connection);
   } else if (header.request_id == 0) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL, "request id 0 is reserved for pushes");
   } else {
+    connection.is_spare = false;
     return true;
   }
   return false;
 }
 
-void ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameView& frame) {
+bool ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameView& frame) {
   pb::ClientHello hello;
   if (!hello.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size())) ||
       hello.magic() != kClientMagic) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL,
            "this is lockd's client port, but the other side is not a client");
-    return;
+    return false;
   }
   if (hello.version_min() > kProtocolVersionMax || hello.version_max() < kProtocolVersionMin) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL,
            absl::StrCat("no common protocol version: the client speaks ", hello.version_min(), "..",
                         hello.version_max(), ", this node ", kProtocolVersionMin, "..",
                         kProtocolVersionMax));
-    return;
+    return false;
   }
   const ClusterId cluster_id = peers_.announced_cluster_id();
   if (hello.cluster_id() != 0 && cluster_id.is_zero()) {
@@ -100,13 +108,13 @@ void ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameVi
                ? peers_.sole_voter_refusal()
                : absl::StrCat("this node belongs to no cluster yet, but the client expects ",
                               hello.cluster_id()));
-    return;
+    return false;
   }
   if (hello.cluster_id() != 0 && ClusterId{hello.cluster_id()} != cluster_id) {
     Refuse(id, pb::ERROR_CODE_WRONG_CLUSTER,
            absl::StrCat("this node belongs to cluster ", cluster_id, ", but the client expects ",
                         hello.cluster_id()));
-    return;
+    return false;
   }
   connection.version = std::min(hello.version_max(), kProtocolVersionMax);
   if ((hello.features() & kClientFeatureStandby) != 0) {
@@ -115,11 +123,11 @@ void ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameVi
     if (std::exchange(connection.is_parked, true)) {
       Refuse(id, pb::ERROR_CODE_PROTOCOL, kOnlyAHello);
     } else if (Identify(id, hello, &unused)) {
-      SendHello(id, frame.header.request_id, connection.version, kClientFeatureStandby);
+      SendHello(id, frame.header.request_id, connection);
     }
-    return;
+    return false;
   }
-  if (!Identify(id, hello, connection.identity.get())) return;
+  if (!Identify(id, hello, connection.identity.get())) return false;
   connection.is_greeted = true;
   connection.is_parked = false;
   connection.is_simple = (hello.features() & kClientFeatureSimple) != 0;
@@ -130,19 +138,21 @@ void ClientLinks::OnHello(ConnectionId id, Connection& connection, const FrameVi
   if (connection.wants_relay) connection.name = hello.client_name().substr(0, kClientNameBytesMax);
   // Until the cluster has formed, a client should send its request, whose error explains the wait.
   connection.features =
-      hello.features() & (kFeatures | (cluster_id.is_zero() ? 0 : kClientFeatureLeaderPoll));
-  SendHello(id, frame.header.request_id, connection.version, connection.features);
+      hello.features() &
+      (kFeatures | (cluster_id.is_zero() ? 0 : kClientFeatureLeaderPoll | kClientFeatureSpare));
+  return true;
 }
 
 // The client will use the connection like a new one, so nothing may remain of its earlier use.
-void ClientLinks::OnPoll(ConnectionId id, Connection& connection) {
+bool ClientLinks::OnPoll(ConnectionId id, Connection& connection) {
   if (std::exchange(connection.is_polling, true) || connection.in_flight > 0 ||
       !connection.sessions.empty()) {
     Refuse(id, pb::ERROR_CODE_UNAVAILABLE, "a hello was repeated on a connection that is in use");
-    return;
+    return false;
   }
   connection.has_relayed_session = false;
   polls_.push_back({id, AddMs(context_.now, kLeaderPollMs)});
+  return true;
 }
 
 LocalTime ClientLinks::NextPollDue() const {
@@ -157,17 +167,18 @@ void ClientLinks::AnswerPolls() {
     polls_.pop_front();
     if (Connection* const connection = Find(id)) {
       connection->is_polling = false;
-      SendHello(id, 0, connection->version, connection->features);
+      SendHello(id, 0, *connection);
     }
   }
 }
 
-void ClientLinks::SendHello(ConnectionId id, uint32_t request_id, uint32_t version,
-                            uint64_t features) {
+void ClientLinks::SendHello(ConnectionId id, uint32_t request_id, const Connection& connection) {
   pb::ServerHello answer;
   answer.set_magic(kClientMagic);
-  answer.set_version(version);
-  answer.set_features(features);
+  answer.set_version(connection.version);
+  answer.set_features(connection.is_parked  ? kClientFeatureStandby
+                      : connection.is_spare ? connection.features
+                                            : connection.features & ~kClientFeatureSpare);
   answer.set_cluster_id(peers_.announced_cluster_id().value());
   answer.set_node_id(context_.options.node_id.value());
   answer.set_frame_bytes_max(kClientFrameBytesMax);
@@ -182,11 +193,14 @@ void ClientLinks::SendHello(ConnectionId id, uint32_t request_id, uint32_t versi
 
 void ClientLinks::TellParked() {
   const std::optional<ConnectionId> from = std::exchange(tell_from_, std::nullopt);
-  if (!from || !context_.is_serving) return;
+  pb::LeaderHint leader;
+  FillLeaderHint(&leader);
+  if (!from || leader.node_id() == 0) return;
   auto place = connections_.lower_bound(*from);
   for (size_t seen = 0; place != connections_.end() && seen < kToldPerTurnMax; ++place, ++seen) {
     const auto& [id, connection] = *place;
-    if (connection.is_parked) SendHello(id, 0, connection.version, kClientFeatureStandby);
+    if (connection.is_parked ? context_.is_serving : connection.is_spare && !connection.is_polling)
+      SendHello(id, 0, connection);
   }
   if (place != connections_.end()) tell_from_ = place->first;
 }
@@ -249,6 +263,11 @@ size_t ClientLinks::FrameBytesMax(ConnectionId id) const {
 bool ClientLinks::IsParked(ConnectionId id) const {
   const Connection* const connection = Find(id);
   return connection != nullptr && connection->is_parked;
+}
+
+bool ClientLinks::IsSpare(ConnectionId id) const {
+  const Connection* const connection = Find(id);
+  return connection != nullptr && connection->is_spare;
 }
 
 bool ClientLinks::IsPolling(ConnectionId id) const {

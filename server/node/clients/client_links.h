@@ -13,6 +13,9 @@
 // A standby hello parks a connection. It then takes nothing but an ordinary hello, and is told when
 // this node begins to serve. A repeated ordinary hello is a long poll for a leader.
 //
+// With kClientFeatureSpare, a connection is a *spare* from its hello or poll to its next request.
+// It is told of every new leader.
+//
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_CLIENTS_CLIENT_LINKS_H_
 #define LOCKD_SERVER_NODE_CLIENTS_CLIENT_LINKS_H_
@@ -29,6 +32,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "protocol/base/ids.h"
@@ -71,7 +75,9 @@ class ClientLinks {
   void OnConnected(ConnectionId id, Credentials credentials);
   void OnClosed(ConnectionId id) { Forget(id); }
   // True: a request after the hello, for the caller to handle. Else it was handled here.
-  [[nodiscard]] bool OnFrame(ConnectionId id, const FrameView& frame);
+  // A connection becomes a spare only if `has_room_for_spare` returns true.
+  [[nodiscard]] bool OnFrame(ConnectionId id, const FrameView& frame,
+                             absl::FunctionRef<bool()> has_room_for_spare);
   // A piece of a frame was left.
   void OnPartial(ConnectionId id) {
     if (IsOpen(id)) frame_deadlines_.OnPartial(id);
@@ -79,6 +85,7 @@ class ClientLinks {
   [[nodiscard]] bool IsOpen(ConnectionId id) const { return Find(id) != nullptr; }
   [[nodiscard]] size_t FrameBytesMax(ConnectionId id) const;
   [[nodiscard]] bool IsParked(ConnectionId id) const;
+  [[nodiscard]] bool IsSpare(ConnectionId id) const;
   [[nodiscard]] bool IsPolling(ConnectionId id) const;
   // It knows no pushes, and gets each answer from the node that it asked.
   [[nodiscard]] bool IsSimple(ConnectionId id) const;
@@ -103,9 +110,12 @@ class ClientLinks {
   void OnTime(LocalTime now);
   [[nodiscard]] LocalTime NextWakeup() const;
 
-  // -- parked connections --
+  // -- parked connections and spares --
   void OnServing() { tell_from_ = ConnectionId{0}; }
-  // Tells some more of them that this node leads. One call a turn keeps turns short.
+  void OnLeader(NodeId leader) {
+    if (std::exchange(last_leader_, leader) != leader) tell_from_ = ConnectionId{0};
+  }
+  // Tells some more of them who leads. One call a turn keeps turns short.
   void TellParked();
   [[nodiscard]] bool has_parked_to_tell() const { return tell_from_.has_value(); }
 
@@ -194,13 +204,14 @@ class ClientLinks {
     bool is_plain = false;    // a socket without TLS
     bool has_relayed_session = false;
     bool is_parked = false;
+    bool is_spare = false;
     bool is_simple = false;
     bool wants_relay = false;
     bool is_relay = false;  // of another node's client
     bool knows_marks = false;
     bool knows_denials = false;
     bool is_polling = false;
-    uint64_t features = 0;  // in the reply to its ordinary hello
+    uint64_t features = 0;  // of its ordinary hello, as far as this node supports them
     uint32_t version = 0;   // of the protocol, from its last hello
     uint32_t in_flight = 0;
     size_t largest_acquire = 0;
@@ -232,9 +243,10 @@ class ClientLinks {
   [[nodiscard]] Connection* Find(ConnectionId id) {
     return const_cast<Connection*>(std::as_const(*this).Find(id));
   }
-  void OnHello(ConnectionId id, Connection& connection, const FrameView& frame);
-  void OnPoll(ConnectionId id, Connection& connection);
-  void SendHello(ConnectionId id, uint32_t request_id, uint32_t version, uint64_t features);
+  // Both return false if the connection was closed or parked.
+  bool OnHello(ConnectionId id, Connection& connection, const FrameView& frame);
+  bool OnPoll(ConnectionId id, Connection& connection);
+  void SendHello(ConnectionId id, uint32_t request_id, const Connection& connection);
   // Takes from the hello who the client is. False: it was refused.
   [[nodiscard]] bool Identify(ConnectionId id, const pb::ClientHello& hello, Identity* identity);
   [[nodiscard]] const Identity& IdentityOf(ConnectionId id) const;
@@ -258,6 +270,7 @@ class ClientLinks {
   std::vector<ConnectionId> closed_;
   uint64_t plain_count_ = 0;
   std::optional<ConnectionId> tell_from_;  // where TellParked goes on
+  NodeId last_leader_;
 };
 
 }  // namespace lockd::node

@@ -35,8 +35,14 @@ Clients::Clients(NodeContext& context, Peers& peers, const DiskSpace& disk_space
 
 bool Clients::AcceptFrame(ConnectionId connection, const FrameView& frame) {
   context_.budget.Spend(kFrameInstructions + kFrameByteInstructions * frame.payload.size());
-  if (links_.OnFrame(connection, frame)) return !relays_.Take(connection, frame);
-  if (frame.header.opcode == Opcode::kHello && !links_.IsPolling(connection)) {
+  const bool was_spare = links_.IsSpare(connection);
+  const auto has_room_for_spare = [&] { return connection_quota_.HasRoomForSpare(connection); };
+  if (links_.OnFrame(connection, frame, has_room_for_spare)) {
+    if (was_spare) connection_quota_.OnHello(connection);
+    return !relays_.Take(connection, frame);
+  }
+  if (frame.header.opcode == Opcode::kHello &&
+      (!links_.IsPolling(connection) || links_.IsSpare(connection) != was_spare)) {
     connection_quota_.OnHello(connection);
   }
   return false;

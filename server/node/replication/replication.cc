@@ -252,6 +252,7 @@ void Replication::EndTurn() {
   proposer_.EndTurn();
   hand_over_.OnTime(context_.now);
   if (must_fail_requests_ && !hand_over_.is_under_way()) FailClientRequests();
+  connections_.OnLeader(context_.raft->leader_id());
   if (connections_.has_parked_to_tell()) connections_.TellParked();
   if (is_stop_requested_ && !context_.is_stopping && !hand_over_.is_under_way()) FinishStop();
 }

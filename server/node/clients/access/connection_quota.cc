@@ -18,13 +18,18 @@ void ConnectionQuota::OnHello(ConnectionId id) {
   OnClosed(id);  // it may have been a standby
   if (!links_.IsOpen(id) || links_.CredentialsOf(id).is_in_process) return;
   Tenant& tenant = tenants_.Of(links_.CallerOf(id).principal());
-  if (!links_.IsParked(id)) {
+  if (!links_.IsParked(id) && !links_.IsSpare(id)) {
     if (AddOrdinaryOrExcess(id, tenant).kind == Kind::kExcess) DisplaceExcess(tenant);
   } else if (tenant.standbys < tenants_.LimitsOf(tenant).connections) {
     Add(id, tenant, Kind::kStandby);
   } else {
     Close(id, tenant);
   }
+}
+
+bool ConnectionQuota::HasRoomForSpare(ConnectionId id) {
+  Tenant& tenant = tenants_.Of(links_.CallerOf(id).principal());
+  return tenant.standbys < tenants_.LimitsOf(tenant).connections;
 }
 
 ConnectionQuota::Seat& ConnectionQuota::Add(ConnectionId id, Tenant& tenant, Kind kind) {

@@ -13,7 +13,8 @@
 // let a client that connects in a loop keep the principal's other clients from reattaching.
 //
 // Standby connections have no access token, so their principal is uncertain. They are counted
-// separately against the same number, and never take the place of an ordinary connection.
+// separately against the same number, and never take the place of an ordinary connection. Spares
+// (client_links.h) count with them.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_CLIENTS_ACCESS_CONNECTION_QUOTA_H_
@@ -41,8 +42,10 @@ class ConnectionQuota {
   ConnectionQuota(int64_t hello_timeout_ms, ClientLinks& links, Tenants& tenants)
       : hello_timeout_ms_(hello_timeout_ms), links_(links), tenants_(tenants) {}
 
-  // Call after ClientLinks has handled a hello. May close this connection or an excess one.
+  // Call after ClientLinks has handled a hello, or the request that ends a spare. May close this
+  // connection or an excess one.
   void OnHello(ConnectionId id);
+  [[nodiscard]] bool HasRoomForSpare(ConnectionId id);
   void OnClosed(ConnectionId id);
   // Closes the excess connections that have had no session for too long.
   void OnTime(LocalTime now);

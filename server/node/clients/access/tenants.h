@@ -55,7 +55,7 @@ struct Tenant {
 
   std::string principal;           // empty for anonymous clients
   uint64_t connections = 0;        // within the quota
-  uint64_t standbys = 0;           // parked connections
+  uint64_t standbys = 0;           // parked connections and spares
   std::list<ConnectionId> excess;  // connections above the quota (quota_gate.h)
   RequestRate rate;
   std::array<Refusals, kQuotaKeys.size()> refusals;

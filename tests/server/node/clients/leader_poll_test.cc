@@ -63,6 +63,35 @@ TEST_F(LeaderPoll, WaitsForALeaderAndLeavesTheConnectionUsable) {
   EXPECT_EQ(session.epoch, 2u);
 }
 
+constexpr uint64_t kSpare = kClientFeatureRelay | kClientFeatureLeaderPoll | kClientFeatureSpare;
+
+TEST_F(LeaderPoll, AConnectionIsASpareFromAHelloOrPollToItsNextRequest) {
+  TestClient client = Connect(kSpare);
+  const auto is_spare = [&] { return env_.node(leader_).IsSpareClient(client.connection()); };
+  EXPECT_TRUE(is_spare());
+  client.Open();
+  EXPECT_FALSE(is_spare());
+  LoseLeader();
+  ASSERT_TRUE(client.Push(Opcode::kNotLeader));
+  Poll(client);
+  env_.RunFor(kLeaderPollMs + 1);
+  EXPECT_EQ(client.Receive().at(0).As<pb::ServerHello>().features(), kSpare);
+  EXPECT_TRUE(is_spare());
+  EXPECT_FALSE(env_.node(leader_).IsSpareClient(Connect().connection()));
+}
+
+TEST_F(LeaderPoll, EveryNodeTellsItsSparesOfANewLeaderOnce) {
+  const int follower = OtherThan(leader_);
+  TestClient spares[] = {{env_, follower, TestClient::Features{kSpare}},
+                         {env_, OtherThan(leader_, follower), TestClient::Features{kSpare}}};
+  TestClient ordinary(env_, follower, TestClient::Features{kSpare & ~kClientFeatureSpare});
+  env_.Crash(leader_);
+  const int next = env_.AwaitLeader();
+  env_.RunFor(200);
+  for (TestClient& spare : spares) EXPECT_EQ(NamedLeader(spare), next);
+  EXPECT_EQ(NamedLeader(ordinary), -1);
+}
+
 TEST_F(LeaderPoll, ClosesAConnectionThatIsInUseOrLacksTheFeature) {
   TestClient attached = Connect();
   attached.Open();

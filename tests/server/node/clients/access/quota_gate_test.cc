@@ -299,6 +299,21 @@ TEST_F(Quotas, StandbysAreLimitedButTakeNoPlace) {
   EXPECT_FALSE(standby.WasClosed());
 }
 
+TEST_F(Quotas, SparesTakeNoPlaceUntilTheirFirstRequest) {
+  constexpr uint64_t kFeatures = kClientFeatureLeaderPoll | kClientFeatureSpare;
+  LimitAnn({.connections = 1});
+  audit_.clear();
+  TestClient spare = As("ann", leader_, kFeatures);
+  env_.RunFor(2 * env_.options(leader_).hello_timeout_ms);
+  EXPECT_FALSE(spare.WasClosed());
+  EXPECT_THAT(audit_, ::testing::IsEmpty());
+  // With no room for a second spare, this is an ordinary connection.
+  TestClient ann = As("ann", leader_, kFeatures);
+  EXPECT_FALSE(env_.node(leader_).IsSpareClient(ann.connection()));
+  EXPECT_EQ(LimitOfRead(ann), "");
+  EXPECT_EQ(LimitOfRead(spare), "quota.connections");
+}
+
 TEST_F(Quotas, RefusalsAreAllCountedButSeldomAudited) {
   LimitAnn({.locks = 0});
   TestClient ann = As("ann");
