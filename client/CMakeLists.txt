@@ -1,12 +1,12 @@
 # What decides: runs in the simulator as it ships, hence no Asio.
 lockd_library(lockd_session_fsm
   SOURCES api/outcomes.cc session/operations/acquire_spec.cc session/session_fsm.cc session/context.cc session/request_encoder.cc
-          session/link/link.cc session/link/link_replies.cc session/link/session_timeouts.cc session/link/leader_finder.cc session/link/endpoint_errors.cc
+          session/link/link.cc session/link/link_replies.cc session/link/session_timeouts.cc session/link/connection_pool.cc session/link/endpoint_errors.cc
           session/lease.cc session/operations/operations.cc session/operations/ticket.cc
           session/operations/acquire_queue.cc session/operations/acquires.cc session/operations/conversions.cc
           session/operations/holds.cc session/operations/operation_table.cc session/operations/reconciler.cc
           session/operations/request_sender.cc session/operations/value_changes.cc
-          session/operations/request_window.cc session/link/standby_plan.cc
+          session/operations/request_window.cc session/link/node_hello.cc session/link/pooled_connection.cc
   DEPS lockd_records absl::btree absl::cord absl::flat_hash_map absl::span absl::status absl::strings)
 
 # What programs link: the machine above on sockets, clock and timers.
@@ -19,11 +19,11 @@ lockd_library(lockd_client
           calls/node_reader.cc calls/operator_calls.cc calls/principal_calls.cc calls/read_calls.cc calls/session_source.cc
           calls/snapshot_calls.cc calls/unlock_calls.cc calls/watch_core.cc calls/watch_progress.cc
           driver/held_locks.cc driver/session_core.cc driver/session_handles.cc driver/session_links.cc
-          driver/session_opening.cc driver/standbys.cc driver/wait_monitor.cc
+          driver/session_opening.cc driver/wait_monitor.cc
           mutex/cached_lock.cc mutex/lock_deadline.cc mutex/lock_owners.cc mutex/lockable.cc mutex/locking_thread.cc
           mutex/mutex_errors.cc mutex/mutex_sessions.cc
           net/background_loop.cc net/callback_thread.cc net/client_tls.cc net/connection.cc net/credential_versions.cc
-          net/environment.cc net/forks.cc net/handler_queue.cc net/kept_connections.cc net/loop.cc net/pause.cc net/warnings.cc
+          net/environment.cc net/forks.cc net/handler_queue.cc net/kept_connections.cc net/loop.cc net/pause.cc net/spare_budget.cc net/warnings.cc
   DEPS lockd_session_fsm lockd_dial lockd_tls absl::any_invocable absl::cleanup absl::status absl::statusor Threads::Threads)
 
 # lockd::client, for the programs of others: all of the client in one library, static or shared as

@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/net/connection.h"
 #include "client/net/kept_connections.h"
-#include "client/session/link/leader_finder.h"
+#include "client/session/link/node_hello.h"
 #include "client/session/request_encoder.h"
 #include "protocol/frame_decoder.h"
 #include "protocol/limits.h"
@@ -50,8 +50,10 @@ class ClusterIdProbe::Visit final : public Connection::Listener {
   Visit(const Visit&) = delete;
   Visit& operator=(const Visit&) = delete;
 
-  void KeepIfAt(const std::string& endpoint, KeptConnections& kept) {
-    if (endpoint == endpoint_ && has_hello_) kept.Keep(std::move(connection_), true);
+  void PassTo(KeptConnections& kept, const std::string& first_endpoint) {
+    if (!hello_) return;
+    if (endpoint_ == first_endpoint) return kept.Keep(std::move(connection_), true);
+    if (hello_->is_spare) kept.offered.push_back(std::move(connection_));
   }
 
  private:
@@ -68,11 +70,9 @@ class ClusterIdProbe::Visit final : public Connection::Listener {
     const FrameDecoder::Result result = decoder_.Next(&frame);
     if (result == FrameDecoder::Result::kNeedMore) return;
     connection.Suspend();
-    const std::optional<NodeHello> hello =
-        result == FrameDecoder::Result::kFrame ? ParseHello(frame) : std::nullopt;
-    if (!hello) return probe_.OnVisited();
-    has_hello_ = true;
-    probe_.OnReply({endpoint_, hello->node, hello->cluster_id, hello->leads()});
+    if (result == FrameDecoder::Result::kFrame) hello_ = ParseHello(frame);
+    if (!hello_) return probe_.OnVisited();
+    probe_.OnReply({endpoint_, hello_->node, hello_->cluster_id, hello_->leads()});
   }
   void OnClosed(Connection&) override { probe_.OnVisited(); }
 
@@ -80,7 +80,7 @@ class ClusterIdProbe::Visit final : public Connection::Listener {
   const std::string endpoint_;
   const Greeting greeting_;
   std::shared_ptr<Connection> connection_;
-  bool has_hello_ = false;
+  std::optional<NodeHello> hello_;
   FrameDecoder decoder_{kHelloFrameBytesMax};
 };
 
@@ -127,6 +127,7 @@ void ClusterIdProbe::FinishAfter(BootClock::duration timeout) {
 void ClusterIdProbe::Finish() {
   if (std::exchange(is_over_, true)) return;
   const absl::Status status = CheckOneCluster(answers_);
+  const std::shared_ptr<KeptConnections> kept = loop_.kept.lock();
   if (status.ok()) {
     std::vector<std::string> members;
     ClusterId found;
@@ -137,12 +138,14 @@ void ClusterIdProbe::Finish() {
       found = answer.cluster_id;
     }
     loop_.cluster->OnProbe(endpoints_, members, found);
-    if (const auto kept = loop_.kept.lock(); kept != nullptr && !members.empty()) {
-      for (const auto& visit : visits_) visit->KeepIfAt(loop_.cluster->first_endpoint(), *kept);
+    if (kept != nullptr && !members.empty()) {
+      for (const auto& visit : visits_) visit->PassTo(*kept, loop_.cluster->first_endpoint());
     }
   }
   visits_.clear();
   for (Done& done : std::exchange(waiting_, {})) done(status);
+  if (kept == nullptr) return;
+  for (const auto& unwanted : std::exchange(kept->offered, {})) unwanted->Close();
 }
 
 }  // namespace lockd::client

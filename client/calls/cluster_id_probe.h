@@ -58,7 +58,8 @@ class ClusterIdProbe final : public std::enable_shared_from_this<ClusterIdProbe>
   ClusterIdProbe& operator=(const ClusterIdProbe&) = delete;
 
   // Starts the probe, which keeps itself alive until it ends. Unless it finds several clusters, it
-  // records the result in loop.cluster, and keeps the connection to the first endpoint.
+  // records the result in loop.cluster, and keeps the connection to the first endpoint. A session that
+  // has waited for the probe may take the other connections as its spares.
   void Start(const std::vector<std::string>& endpoints, const Greeting& greeting);
   [[nodiscard]] bool is_over() const { return is_over_; }
   // Calls `done` when the probe ends. Requires !is_over().

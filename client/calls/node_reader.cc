@@ -25,10 +25,11 @@ constexpr absl::string_view kRateQuotaName = "quota.requests_per_s";
 
 namespace {
 
-// A reader that has attached a session receives these. Its replies have the same information.
-bool IsSessionPush(Opcode opcode) {
+// A reader that has attached a session receives its pushes, and a spare further hellos. The replies
+// have the same information.
+bool IsPush(Opcode opcode) {
   return opcode == Opcode::kAcquireOutcome || opcode == Opcode::kSessionEnded ||
-         opcode == Opcode::kHoldMarked || opcode == Opcode::kNotLeader;
+         opcode == Opcode::kHoldMarked || opcode == Opcode::kNotLeader || opcode == Opcode::kHello;
 }
 
 }  // namespace
@@ -42,7 +43,7 @@ absl::Status OlderVersion(const std::string& address) {
 NodeReader::NodeReader(const Loop& loop, NodeReaderOptions options)
     : options_(std::move(options)),
       loop_(loop),
-      finder_(options_, options_.seed, actions_, troubles_),
+      pool_(options_, options_.seed, actions_, troubles_),
       deadline_(BootClock::now() + options_.timeout),
       news_(loop.strand),
       decoder_(kClientFrameBytesMax) {}
@@ -63,8 +64,8 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
   while (!is_cancelled_ && BootClock::now() < deadline_) {
     const Attempt attempt = co_await TryOnce(opcode, request, reply);
     if (attempt == Attempt::kAnswered) {
-      finder_.OnServed();
-      if (!options_.any_node) loop_.cluster->set_first_endpoint(finder_.found_endpoint());
+      pool_.OnServed();
+      if (!options_.any_node) loop_.cluster->set_first_endpoint(pool_.found_endpoint());
       if (loop_.tls != nullptr) loop_.tls->OnAccepted(credentials_);
       co_return absl::OkStatus();
     }
@@ -243,22 +244,22 @@ bool NodeReader::FallsBack(absl::string_view denial) {
 }
 
 asio::awaitable<bool> NodeReader::Connect() {
-  if (!std::exchange(is_searching_, true)) finder_.Start(BootClock::Read());
-  finder_.set_cluster_id(cluster_id());
+  if (!std::exchange(is_searching_, true)) pool_.Start(BootClock::Read());
+  pool_.set_cluster_id(cluster_id());
   const BootClock::duration handshake =
       loop_.cluster->handshake().value_or(BootClock::duration::zero());
-  finder_.set_round_trip_ns(
+  pool_.set_round_trip_ns(
       std::min(std::chrono::nanoseconds(handshake).count() / 3, kRoundTripNsMax));
   while (connection_ == nullptr && !is_cancelled_ && !IsMisconfigured()) {
     if (!is_searching_) SearchAgain("");  // The node that was found has closed the connection.
-    finder_.OnTime(BootClock::Read());
-    if (options_.once && !troubles_.empty() && !finder_.IsAwaitingNode()) break;
+    pool_.OnTime(BootClock::Read());
+    if (options_.once && !troubles_.empty() && !pool_.IsAwaitingNode()) break;
     if (BootClock::now() >= deadline_) {
-      finder_.NoteSilence();
+      pool_.NoteSilence();
       break;
     }
     CarryOut();
-    const LocalTime wakeup = finder_.NextWakeup();
+    const LocalTime wakeup = pool_.NextWakeup();
     news_.expires_at(wakeup == kNeverLocal ? deadline_
                                            : std::min(deadline_, BootClock::ToTimePoint(wakeup)));
     co_await news_.async_wait(as_tuple(use_awaitable));
@@ -266,14 +267,15 @@ asio::awaitable<bool> NodeReader::Connect() {
   co_return connection_ != nullptr;
 }
 
-void NodeReader::OnFound(LeaderFinder::Found found) {
+void NodeReader::OnFound(ConnectionPool::Found found) {
   connection_ = dials_.extract(found.link).mapped();
   credentials_ = connection_->credentials();
   address_ = std::move(found.address);
   hello_ = std::move(found.hello);
   decoder_ = std::move(found.decoder);
   is_searching_ = false;
-  const ClusterId cluster = finder_.cluster_id();
+  pool_.Stop();
+  const ClusterId cluster = pool_.cluster_id();
   ClusterId& wanted = *options_.cluster_id;
   if (!options_.once) {
     loop_.cluster->OnReply(address_, cluster);
@@ -285,7 +287,7 @@ void NodeReader::OnFound(LeaderFinder::Found found) {
   // A concurrent call may have selected another cluster since the dial.
   if (!cluster.is_zero() && cluster != wanted) {
     Fail(WrongCluster(cluster, wanted));
-    finder_.set_cluster_id(wanted);
+    pool_.set_cluster_id(wanted);
     SearchAgain("");
   }
 }
@@ -294,7 +296,7 @@ void NodeReader::SearchAgain(const std::string& hint) {
   if (options_.kept != nullptr) options_.kept->CloseAll();  // They probably lead to the same node.
   Close();
   is_searching_ = true;
-  finder_.OnFailure(BootClock::Read(), hint == address_ ? "" : hint);
+  pool_.Search(BootClock::Read(), {.hint = hint == address_ ? "" : hint});
 }
 
 void NodeReader::CarryOut() {
@@ -302,7 +304,7 @@ void NodeReader::CarryOut() {
       1};  // Firewalls forget connections that are idle for long.
   const LinkActions actions = std::exchange(actions_, {});
   for (const LinkId link : actions.close) dials_.extract(link).mapped()->Close();
-  for (const LinkId link : actions.poll) dials_.at(link)->Send(RequestEncoder::LeaderPoll());
+  for (const Poll& poll : actions.poll) dials_.at(poll.link)->Send(poll.bytes);
   for (const Dial& dial : actions.dial) {
     std::shared_ptr<Connection>& connection = dials_[dial.link];
     if (options_.kept != nullptr) {
@@ -324,7 +326,7 @@ asio::awaitable<bool> NodeReader::Receive(FrameView* frame) {
       co_return Fail(decoder_.status().message());
     }
     if (result == FrameDecoder::Result::kFrame) {
-      if (IsSessionPush(frame->header.opcode)) continue;
+      if (IsPush(frame->header.opcode)) continue;
       if (frame->header.opcode == Opcode::kPing) {
         if (BootClock::now() - asked_at_ < 2 * attempt_timeout()) AwaitReply();
         continue;
@@ -374,26 +376,26 @@ bool NodeReader::OnReason(absl::string_view payload) {
 void NodeReader::Close() {
   if (connection_ != nullptr) std::exchange(connection_, nullptr)->Close();
   is_searching_ = false;
-  finder_.Stop();
+  pool_.Stop();
   CarryOut();
 }
 
 // ---- The connections
 
 void NodeReader::OnConnected(Connection& connection) {
-  connection.Send(finder_.OnConnected(BootClock::Read(), connection.link(),
-                                      {.access_token = connection.access_token()}));
+  connection.Send(pool_.OnConnected(BootClock::Read(), connection.link(),
+                                    {.access_token = connection.access_token()}));
 }
 
 void NodeReader::OnHandshake(Connection& connection) {
-  finder_.OnHandshake(BootClock::Read(), connection.link(), /*has_holds=*/false);
+  pool_.OnHandshake(BootClock::Read(), connection.link(), /*has_holds=*/false);
 }
 
 void NodeReader::OnBytes(Connection& connection, absl::string_view bytes) {
   news_.cancel();
   if (&connection == connection_.get()) return decoder_.Feed(bytes);
-  std::optional<LeaderFinder::Found> found =
-      finder_.OnBytes(BootClock::Read(), connection.link(), bytes);
+  std::optional<ConnectionPool::Found> found =
+      pool_.OnBytes(BootClock::Read(), connection.link(), bytes);
   if (found) OnFound(*std::move(found));
   CarryOut();
 }
@@ -407,7 +409,7 @@ void NodeReader::OnClosed(Connection& connection) {
     return;
   }
   const LinkId link = connection.link();
-  finder_.OnClosed(BootClock::Read(), link, connection.failure(), connection.failure_permanence());
+  pool_.OnClosed(BootClock::Read(), link, connection.failure(), connection.failure_permanence());
   dials_.erase(link);
 }
 

@@ -3,7 +3,7 @@
 //   auto reader = std::make_shared<NodeReader>(loop, endpoints, ...);
 //   absl::Status status = co_await reader->Read(Opcode::kGetLock, request, &reply);
 //
-// Asks the node that LeaderFinder has found, and searches again until the reply is not "go
+// Asks the node that ConnectionPool has found, and searches again until the reply is not "go
 // elsewhere", or until the deadline. Asking again is always right: reads change nothing, and what
 // operators ask for may be done twice. A connection that has answered is kept for the next Read of
 // the same reader (the pages of a list), and with KeepConnection for another reader.
@@ -30,8 +30,8 @@
 #include "client/net/connection.h"
 #include "client/net/kept_connections.h"
 #include "client/net/loop.h"
+#include "client/session/link/connection_pool.h"
 #include "client/session/link/endpoint_errors.h"
-#include "client/session/link/leader_finder.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/frame_decoder.h"
@@ -114,9 +114,9 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   void SendPing();
   // False: troubles_ say why.
   boost::asio::awaitable<bool> Connect();
-  void OnFound(LeaderFinder::Found found);
+  void OnFound(ConnectionPool::Found found);
   void SearchAgain(const std::string& hint);
-  void CarryOut();  // the finder's actions
+  void CarryOut();  // the pool's actions
   [[nodiscard]] bool is_relayed() const { return hello_.offers_relay && !hello_.leads(); }
   [[nodiscard]] std::chrono::milliseconds attempt_timeout() const;
   boost::asio::awaitable<bool> Receive(FrameView* frame);
@@ -145,7 +145,7 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   bool is_repeated_ = false;  // an earlier request of this Read may have been executed
   LinkActions actions_;
   EndpointErrors troubles_;  // why no node has replied
-  LeaderFinder finder_;
+  ConnectionPool pool_;
   std::map<LinkId, std::shared_ptr<Connection>> dials_;
   bool is_searching_ = false;
   bool has_tried_leader_ = false;

@@ -288,6 +288,7 @@ void SessionCore::Flush(LocalTime now) {
     fsm_.OnLost(now);
     fsm_.Close(now);
   }
+  links_.TendSpares(now);
   for (int round = 1;; ++round) {
     if (before_open_ && fsm_.awaits_first_acquire()) {
       std::exchange(before_open_, nullptr)(keep_alive);
@@ -295,7 +296,7 @@ void SessionCore::Flush(LocalTime now) {
     flush_again_ = false;
     StartWaitingCalls(now);
     // The next leader may be a node without a standby, which must not delay a waiter.
-    fsm_.RelyOnStandbys(links_.AwaitsNotice() && acquires_.empty() && conversions_.empty());
+    fsm_.MayRelyOnStandbys(acquires_.empty() && conversions_.empty());
     SessionActions actions = fsm_.TakeActions(now);
     next_wakeup = actions.next_wakeup;
     CarryOut(now, actions);
@@ -307,7 +308,7 @@ void SessionCore::Flush(LocalTime now) {
   is_flushing_ = false;
   if (std::exchange(flush_again_, false)) ScheduleFlush();
   links_.Send();
-  next_wakeup = std::min(next_wakeup, links_.TendStandbys());
+  next_wakeup = std::min(next_wakeup, links_.NextWakeup());
   if (validity_->state == SessionState::kHealthy && !is_in_jeopardy_) {
     next_wakeup = std::min(next_wakeup, fsm_.lease().jeopardy());
   }
@@ -317,7 +318,7 @@ void SessionCore::Flush(LocalTime now) {
     waits_->OnAttached();
   } else if (const bool is_open = !fsm_.session_id().is_zero(); has_waits || !is_open) {
     // A session with a short timeout may end before any of its dials has timed out.
-    if (waits_->IsOutageWarningDue(now)) fsm_.finder().NoteSilence();
+    if (waits_->IsOutageWarningDue(now)) fsm_.pool().NoteSilence();
     if (!fsm_.is_over()) waits_->OnSearching(now, is_open, fsm_.endpoint_errors(), *loop_.warnings);
   }
   ArmTimer(next_wakeup);

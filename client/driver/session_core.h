@@ -185,7 +185,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void StartRelease(LocalTime now, ReleaseCall& call);
   void OnStarted(LocalTime now, client::OperationId operation, Cancellation* cancellation);
 
-  void ScheduleFlush() override;
+  void ScheduleFlush();
   void Flush() { Flush(BootClock::Read()); }
   // No code of the program may have run since `now` was read.
   void Flush(LocalTime now) override;

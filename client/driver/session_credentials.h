@@ -31,12 +31,6 @@ class SessionCredentials {
                                 ? !was_denied_ && tls_->IsPrincipalUnproven(dial)
                                 : tls_->HasOtherPrincipal(dial)};
   }
-  // The files may have changed since the standby was dialled.
-  [[nodiscard]] LinkIdentity IdentityOfStandby(Connection& standby) const {
-    if (tls_ != nullptr) tls_->Reload();
-    standby.set_own_credentials(own_);
-    return IdentityOf(standby);
-  }
 
   // Call this after each input from `connection`, until the session is attached on it.
   void Follow(const Connection& connection, bool is_attached) {

@@ -6,21 +6,38 @@
 
 #include <lockd/boot_clock.h>
 #include "client/net/kept_connections.h"
-#include "client/session/request_encoder.h"
 #include "protocol/base/text.h"
 
 namespace lockd::client {
 
+namespace {
+
 constexpr std::chrono::seconds kKeptIdleMax{1};
+constexpr int64_t kReviewMs = 1'000;
+// A session that takes and releases locks all the time should not gain and lose spares with them.
+constexpr int64_t kHolderMemoryMs = 30'000;
+constexpr uint64_t kCheckNs = 20'000 * kNanosPerMilli;  // between two checks of the credentials
+
+void CloseAll(std::vector<std::shared_ptr<Connection>>& connections) {
+  for (const auto& connection : std::exchange(connections, {})) connection->Close();
+}
+
+}  // namespace
 
 SessionLinks::SessionLinks(const Loop& loop, SessionFsm& session, Owner& owner, uint64_t seed)
-    : loop_(loop), session_(session), owner_(owner), credentials_(loop.tls.get(), &session) {
-  if (!session.config().has_standbys) return;
-  standbys_ =
-      std::make_unique<Standbys>(loop, session.config(), seed, [this] { owner_.ScheduleFlush(); });
+    : loop_(loop),
+      session_(session),
+      owner_(owner),
+      credentials_(loop.tls.get(), &session),
+      random_(seed) {
+  if (loop.tls == nullptr) return;
+  review_at_ = LocalTime();
+  const std::shared_ptr<KeptConnections> kept = loop.kept.lock();
+  if (kept != nullptr && !session.config().has_standbys) probed_ = std::exchange(kept->offered, {});
 }
 
 SessionLinks::~SessionLinks() {
+  CloseAll(probed_);
   for (const auto& [link, entry] : entries_) {
     if (entry.connection != nullptr) entry.connection->Close();
   }
@@ -33,11 +50,16 @@ void SessionLinks::CarryOut(const SessionActions& actions) {
     const absl::StatusOr<HostPort> address = ParseHostPort(member);
     if (address.ok() && Environment::Get() == nullptr) loop_.names->Prefetch(address->host);
   }
-  for (const LinkId link : actions.poll) {
-    Entry& entry = entries_.at(link);
+  for (const Poll& poll : actions.poll) {
+    Entry& entry = entries_.at(poll.link);
     entry.is_attached = false;
-    if (link == send_link_) to_send_.clear();
-    entry.connection->Send(RequestEncoder::LeaderPoll());
+    if (poll.link == send_link_) to_send_.clear();
+    entry.connection->Send(poll.bytes);
+  }
+  if (review_at_ != kNeverLocal && session_.is_over()) {
+    review_at_ = kNeverLocal;
+    budget_.GiveBack();
+    CloseAll(probed_);
   }
   if (std::exchange(send_link_, actions.send_link) != actions.send_link) to_send_.clear();
   to_send_ += actions.send;
@@ -66,10 +88,10 @@ void SessionLinks::Close(LinkId link) {
 // leader for all. A dial beside an unanswered one goes last: if all dials are slow, more of them
 // would not help.
 void SessionLinks::Enqueue(const Dial& dial) {
-  session_.finder().PutOff(dial.link);
+  session_.pool().PutOff(dial.link);
   finds_ = loop_.leader->finds;
   const auto on_turn = [this, link = dial.link] { OnTurn(link); };
-  const bool is_spare = session_.is_attached();
+  const bool is_spare = !session_.pool().is_searching();
   const bool is_continuation =
       !is_spare && std::exchange(is_searching_, true) &&
       std::ranges::all_of(entries_, [](const auto& entry) { return entry.second.is_answered; });
@@ -81,8 +103,8 @@ void SessionLinks::Enqueue(const Dial& dial) {
 void SessionLinks::OnTurn(LinkId link) {
   const bool is_found = std::exchange(finds_, loop_.leader->finds) != loop_.leader->finds;
   const std::string leader = is_found ? loop_.leader->address : "";
-  if (!process_.IsInherited() && !TakeOrAwaitStandby(link, leader)) {
-    const std::string address = session_.finder().Begin(BootClock::Read(), link, leader);
+  if (!process_.IsInherited()) {
+    const std::string address = session_.pool().Begin(BootClock::Read(), link, leader);
     if (!address.empty()) {
       // Only a new session has the credentials of a kept connection. It takes that of the probe, but
       // no older one, which may be dead without a sign.
@@ -95,6 +117,7 @@ void SessionLinks::OnTurn(LinkId link) {
       } else {
         connection = std::make_shared<Connection>(loop_, this, link);
         credentials_.BeforeDial(*connection);
+        if (!session_.pool().is_searching()) connection->set_quiet();
         connection->Dial(address);
       }
     }
@@ -102,37 +125,34 @@ void SessionLinks::OnTurn(LinkId link) {
   owner_.Flush(BootClock::Read());
 }
 
-bool SessionLinks::TakeOrAwaitStandby(LinkId link, absl::string_view leader) {
-  // A standby may be dead without a sign, so a session does not leave a relay for one.
-  if (standbys_ == nullptr || session_.is_attached()) return false;
-  const LocalTime now = BootClock::Read();
-  Entry& entry = entries_.at(link);
-  std::string address;
-  entry.connection = standbys_->Take(now, leader, &address);
-  if (entry.connection == nullptr) {
-    entry.awaits_standby = leader.empty() && standbys_->IsWorthWaiting(now);
-    return entry.awaits_standby;
+// ---- Spares
+
+void SessionLinks::ReviewSpares(LocalTime now) {
+  review_at_ = AddMs(now, kReviewMs);
+  ConnectionPool& pool = session_.pool();
+  if (session_.hold_count() > 0) holder_until_ = AddMs(now, kHolderMemoryMs);
+  if (!session_.config().has_standbys) {
+    pool.set_budget(budget_.Ask(now, pool.spares_wanted(), now < holder_until_));
   }
-  entry.connection->PassTo(this, link);
-  loop_.dials->OnStandbyTaken(entry.turn);
-  session_.OnStandbyTaken(now, link, address, credentials_.IdentityOfStandby(*entry.connection));
-  return true;
+  if (pool.budget() == 0) CloseAll(probed_);
+  if (now < check_credentials_at_) return;
+  check_credentials_at_ = now + static_cast<int64_t>(random_.Between(kCheckNs / 2, kCheckNs));
+  ReplaceOutdatedSpare();
 }
 
-LocalTime SessionLinks::TendStandbys() {
-  if (standbys_ == nullptr) return kNeverLocal;
-  if (session_.is_over()) {
-    std::exchange(standbys_, nullptr)->CloseAll();
-    return kNeverLocal;
-  }
-  const LocalTime now = BootClock::Read();
-  const LocalTime next = standbys_->Follow(now, session_);
+void SessionLinks::ReplaceOutdatedSpare() {
   for (auto& [link, entry] : entries_) {
-    if (!entry.awaits_standby || standbys_->IsWorthWaiting(now)) continue;
-    entry.awaits_standby = false;
-    entry.turn = loop_.dials->Add([this, waiting = link] { OnTurn(waiting); });
+    if (!entry.is_answered || session_.Uses(link)) continue;
+    const CredentialSet newest = loop_.tls->Newest();
+    if (newest == entry.connection->credentials().used) continue;
+    if (std::exchange(entry.replaced_for, newest) != newest) return session_.pool().Replace(link);
   }
-  return next;
+}
+
+// Another session may need these spares. A holder pings often enough to notice that without a timer.
+LocalTime SessionLinks::NextWakeup() const {
+  if (review_at_ == kNeverLocal || session_.config().has_standbys) return kNeverLocal;
+  return session_.pool().budget() > 0 && session_.hold_count() == 0 ? review_at_ : kNeverLocal;
 }
 
 // ---- Events
@@ -153,10 +173,14 @@ void SessionLinks::OnBytes(Connection& connection, absl::string_view bytes) {
   was_answered_ = true;
   const LinkId link = connection.link();
   Entry& entry = entries_.at(link);
-  entry.is_answered = true;
   const LocalTime now = BootClock::Read();
   session_.OnBytes(now, link, bytes);
   if (entry.is_attached) return owner_.Flush(now);
+  if (!std::exchange(entry.is_answered, true)) {
+    entry.turn = nullptr;
+    loop_.dials->Schedule();
+  }
+  if (!session_.Uses(link)) connection.ProbeWhileIdle();
   const bool is_attached = session_.IsAttachedOn(link);
   credentials_.Follow(connection, is_attached);
   if (is_attached) OnAttached(entry);
@@ -168,11 +192,14 @@ void SessionLinks::OnAttached(Entry& entry) {
   if (session_.relayed_to().empty()) {
     *loop_.leader = {.address = session_.server_address(), .finds = loop_.leader->finds + 1};
   }
-  loop_.cluster->set_first_endpoint(session_.finder().found_endpoint());
+  loop_.cluster->set_first_endpoint(session_.pool().found_endpoint());
   loop_.cluster->OnReply(session_.server_address(), session_.attachment().cluster_id);
   entry.is_attached = true;
-  entry.turn = nullptr;
-  loop_.dials->Schedule();
+  for (std::shared_ptr<Connection>& probed : std::exchange(probed_, {})) {
+    const LinkId link = session_.pool().Adopt(BootClock::Read(), probed->address());
+    probed->Resume(this, link);
+    entries_[link].connection = std::move(probed);
+  }
 }
 
 void SessionLinks::OnClosed(Connection& connection) {

@@ -1,8 +1,6 @@
-// SessionLinks has the connections of one session: the dials that SessionFsm asks for, the
-// connection that carries the session, and the standbys. It passes their events to the SessionFsm.
-//
-// Each dial first waits for its turn in the client's DialQueue. It may then take a standby instead,
-// or wait for one to announce a new leader.
+// SessionLinks has the connections of one session: those of its pool, and the one that carries the
+// session. It passes their events to the SessionFsm. Each dial first waits for its turn in the
+// client's DialQueue.
 //
 // Threading: loop only.
 #ifndef LOCKD_CLIENT_DRIVER_SESSION_LINKS_H_
@@ -12,15 +10,17 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/strings/string_view.h"
 #include "client/driver/session_credentials.h"
-#include "client/driver/standbys.h"
 #include "client/net/connection.h"
 #include "client/net/dial_queue.h"
 #include "client/net/forks.h"
 #include "client/net/loop.h"
+#include "client/net/spare_budget.h"
 #include "client/session/session_fsm.h"
+#include "protocol/base/random.h"
 
 namespace lockd::client {
 
@@ -28,9 +28,8 @@ class SessionLinks final : public Connection::Listener {
  public:
   class Owner {
    public:
-    // These take and carry out the session's actions, now or soon. Flush may destroy the owner.
+    // Takes and carries out the session's actions. It may destroy the owner.
     virtual void Flush(LocalTime now) = 0;
-    virtual void ScheduleFlush() = 0;
 
    protected:
     ~Owner() = default;
@@ -45,23 +44,23 @@ class SessionLinks final : public Connection::Listener {
   // Closes and dials. The bytes of several calls are collected for one Send.
   void CarryOut(const SessionActions& actions);
   void Send();
-  // Call after each event of the session, and again at the time that it returns.
-  [[nodiscard]] LocalTime TendStandbys();
-
-  // Returns true if a standby would announce a new leader.
-  [[nodiscard]] bool AwaitsNotice() const {
-    return standbys_ != nullptr && standbys_->AwaitsNotice();
+  // Gives the pool its budget, and replaces spares whose credentials have changed. Call this before
+  // taking the session's actions.
+  void TendSpares(LocalTime now) {
+    if (now >= review_at_) ReviewSpares(now);
   }
+  [[nodiscard]] LocalTime NextWakeup() const;
+
   // Until this is true, the cluster knows nothing of the session.
   [[nodiscard]] bool was_answered() const { return was_answered_; }
 
  private:
   struct Entry {
-    DialQueue::Start turn;                   // set until the session is attached on this link
+    DialQueue::Start turn;                   // set until the node has answered
     std::shared_ptr<Connection> connection;  // null until the turn has come
-    bool awaits_standby = false;
     bool is_answered = false;
     bool is_attached = false;
+    CredentialSet replaced_for{};  // A spare is replaced at most once for each change.
   };
 
   void OnConnected(Connection& connection) override;
@@ -71,8 +70,8 @@ class SessionLinks final : public Connection::Listener {
 
   void Enqueue(const Dial& dial);
   void OnTurn(LinkId link);
-  // Returns false if the standbys are of no help.
-  [[nodiscard]] bool TakeOrAwaitStandby(LinkId link, absl::string_view leader);
+  void ReviewSpares(LocalTime now);
+  void ReplaceOutdatedSpare();
   void OnAttached(Entry& entry);
   void Close(LinkId link);
 
@@ -82,12 +81,19 @@ class SessionLinks final : public Connection::Listener {
   const ProcessMark process_;
   SessionCredentials credentials_;
   std::map<LinkId, Entry> entries_;
-  std::unique_ptr<Standbys> standbys_;  // null if they are not wanted, or the session is over
-  uint64_t finds_ = 0;                  // Loop::Leader::finds when the last dial was queued
-  bool is_searching_ = false;           // the session has dialled, and is not attached yet
+  uint64_t finds_ = 0;         // Loop::Leader::finds when the last dial was queued
+  bool is_searching_ = false;  // the session has dialled, and is not attached yet
   bool was_answered_ = false;
   LinkId send_link_;
   std::string to_send_;
+
+  // Only with TLS:
+  Random random_;
+  SpareBudget budget_;
+  std::vector<std::shared_ptr<Connection>> probed_;  // They become spares once the session is open.
+  LocalTime review_at_ = kNeverLocal;
+  LocalTime check_credentials_at_{};
+  LocalTime holder_until_{};
 };
 
 }  // namespace lockd::client

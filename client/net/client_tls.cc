@@ -87,14 +87,15 @@ ClientTls::Source ClientTls::MakeSource(const std::string& path, const std::stri
 
 // ---- Files
 
-void ClientTls::Reload() {
+void ClientTls::Reload(bool is_quiet) {
+  reloaded_at_ = BootClock::Read();
   for (const CredentialKind kind : kEveryKind) {
-    if (sources_[kind].is_reloaded) Reload(kind, BootClock::Read());
+    if (sources_[kind].is_reloaded) Reload(kind, reloaded_at_, is_quiet);
   }
 }
 
 // This compares contents, because a time stamp is too coarse to show a second write in place.
-void ClientTls::Reload(CredentialKind kind, LocalTime now) {
+void ClientTls::Reload(CredentialKind kind, LocalTime now, bool is_quiet) {
   Source& source = sources_[kind];
   const absl::StatusOr<CredentialText> read = Read(kind);
   const CredentialText content = read.value_or(CredentialText{});
@@ -104,6 +105,7 @@ void ClientTls::Reload(CredentialKind kind, LocalTime now) {
     status = Validate(kind, content);
     if (status.ok()) source.versions.Add(content);
   }
+  if (!status.ok() && is_quiet) return;
   if (!status.ok() && (status.message() != source.error || content != source.rejected)) {
     warnings_->Warn(
         EscapeName(absl::StrCat("cannot reload the ", kKindNames[kind],
@@ -152,7 +154,7 @@ absl::StatusOr<std::shared_ptr<tls::TlsContext>> ClientTls::MakeContext(
 // ---- Connections
 
 absl::StatusOr<std::shared_ptr<tls::TlsContext>> ClientTls::Choose(DialCredentials* dial) {
-  Reload();
+  Reload(dial->is_quiet);
   for (const CredentialKind kind : kEveryKind) {
     dial->used[kind] =
         sources_[kind].versions.Choose(BootClock::Read(), dial->address, dial->own[kind]);
@@ -168,6 +170,14 @@ absl::StatusOr<std::shared_ptr<tls::TlsContext>> ClientTls::Choose(DialCredentia
   return certificate.context;
 }
 
+CredentialSet ClientTls::Newest() {
+  constexpr int64_t kRecentMs = 5'000;
+  if (BootClock::Read() >= AddMs(reloaded_at_, kRecentMs)) Reload(/*is_quiet=*/true);
+  CredentialSet newest;
+  for (const CredentialKind kind : kEveryKind) newest[kind] = sources_[kind].versions.newest();
+  return newest;
+}
+
 std::vector<std::string> ClientTls::NamesFor(const std::string& host) const {
   std::vector<std::string> names = {host};
   if (std::find(typed_hosts_.begin(), typed_hosts_.end(), host) == typed_hosts_.end()) {
@@ -181,7 +191,7 @@ bool ClientTls::OnRefused(const DialCredentials& dial, CredentialKind kind, absl
   const CredentialVersions::Version& used = dial.used[kind];
   const bool is_new =
       used == source.versions.newest() && source.versions.HasOtherThan(used, dial.own[kind]);
-  if (is_new && !why.empty() && !std::exchange(used->is_refusal_reported, true)) {
+  if (is_new && !why.empty() && !dial.is_quiet && !std::exchange(used->is_refusal_reported, true)) {
     warnings_->Warn(EscapeName(
         absl::StrCat("the new ", kKindNames[kind], " ", source.path,
                      " does not work, so the client falls back to the previous one: ", dial.address,

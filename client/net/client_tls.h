@@ -42,7 +42,8 @@ using CredentialSet = std::array<CredentialVersions::Version, kCredentialKinds>;
 struct DialCredentials {
   std::string address;
   CredentialSet used{};
-  CredentialSet own{};  // those with which the connection's session was last attached, if any
+  CredentialSet own{};    // those with which the connection's session was last attached, if any
+  bool is_quiet = false;  // The dial is for a spare, so its failure logs no warning.
 };
 
 class ClientTls {
@@ -55,11 +56,11 @@ class ClientTls {
     warnings_ = std::move(warnings);
   }
 
-  // Loads the files that have changed.
-  void Reload();
   // Reloads, sets `dial->used`, and returns the context for it. Fails if the chosen certificate can
   // no longer be loaded because it has expired.
   [[nodiscard]] absl::StatusOr<std::shared_ptr<tls::TlsContext>> Choose(DialCredentials* dial);
+  // Returns the last versions that could be loaded. It may rely on a recent reload.
+  [[nodiscard]] CredentialSet Newest();
   // Returns the acceptable names for the node at `host`, starting with `host`. Its certificate must
   // match one of them.
   [[nodiscard]] std::vector<std::string> NamesFor(const std::string& host) const;
@@ -93,7 +94,9 @@ class ClientTls {
 
   static Source MakeSource(const std::string& path, const std::string& key_path,
                            CredentialText content);
-  void Reload(CredentialKind kind, LocalTime now);
+  // Loads the files that have changed.
+  void Reload(bool is_quiet);
+  void Reload(CredentialKind kind, LocalTime now, bool is_quiet);
   [[nodiscard]] absl::StatusOr<CredentialText> Read(CredentialKind kind) const;
   [[nodiscard]] absl::Status Validate(CredentialKind kind, const CredentialText& content) const;
   [[nodiscard]] absl::StatusOr<std::shared_ptr<tls::TlsContext>> MakeContext(
@@ -103,6 +106,7 @@ class ClientTls {
   }
 
   std::array<Source, kCredentialKinds> sources_;
+  LocalTime reloaded_at_{};
   std::vector<std::string> typed_hosts_;
   std::shared_ptr<const internal::Warnings> warnings_ = std::make_shared<internal::Warnings>();
 };

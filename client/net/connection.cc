@@ -8,6 +8,7 @@
 #include <lockd/boot_clock.h>
 #include "client/net/client_tls.h"
 #include "client/net/forks.h"
+#include "client/net/spare_budget.h"
 #include "protocol/base/check.h"
 #include "protocol/base/system.h"
 #include "protocol/base/text.h"
@@ -120,6 +121,9 @@ std::string Connection::Greet() {
 
 void Connection::OnDialled(const error_code& error, Tcp::socket socket) {
   if (listener_ == nullptr) return;
+  if (loop_.tls != nullptr && (!error || error == asio::error::no_descriptors)) {
+    SpareBudget::OnDescriptor(BootClock::Read(), error ? -1 : socket.native_handle());
+  }
   if (error) {
     Fail(Explain(error));
     return;
@@ -154,6 +158,7 @@ void Connection::Receive(absl::string_view bytes) {
   if (!was_established && codec_->is_established()) listener_->OnHandshake(*this);
   if (!plaintext.empty() && listener_ != nullptr) {
     has_plaintext_ = true;
+    credentials_.is_quiet = false;
     Deliver(plaintext);
   }
   if (!status.ok() && listener_ != nullptr) OnTlsFailure(status);
@@ -214,8 +219,8 @@ void Connection::WriteWhenWritable() {
 }
 
 void Connection::ProbeWhileIdle() {
-  if (!socket_.has_value()) return;
-  sys::ProbeIdleSocket(socket_->descriptor(), /*idle_s=*/30, /*interval_s=*/10, /*count=*/3);
+  if (!socket_.has_value() || std::exchange(is_probed_, true)) return;
+  sys::ProbeIdleSocket(socket_->descriptor(), /*idle_s=*/20, /*interval_s=*/5, /*count=*/3);
 }
 
 void Connection::Close() {

@@ -75,6 +75,7 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
 
   // Sets the credentials with which the caller's session was last attached.
   void set_own_credentials(CredentialSet own) { credentials_.own = std::move(own); }
+  void set_quiet() { credentials_.is_quiet = true; }
   void Dial(const std::string& address);            // host:port
   void Dial(std::vector<Tcp::endpoint> addresses);  // not empty
   void Send(absl::string_view bytes);
@@ -85,7 +86,7 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
     link_ = link;
   }
   // Of one that has had bytes and will be idle: TCP's keep-alive finds out if the other machine has
-  // gone without a word, within about a minute.
+  // gone without a word, within 35 s.
   void ProbeWhileIdle();
 
   // -- For KeptConnections --
@@ -151,6 +152,7 @@ class Connection final : public std::enable_shared_from_this<Connection>, public
 
   // -- from then on --
   std::optional<net::PolledSocket> socket_;
+  bool is_probed_ = false;
   bool is_waiting_to_read_ = false;
   std::array<char, 16 * 1024> read_buffer_;
   std::string unsent_;  // if not empty, the connection waits until it can write

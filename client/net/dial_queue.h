@@ -38,7 +38,7 @@ class DialQueue : public std::enable_shared_from_this<DialQueue> {
     return start;
   }
 
-  // A spare is a dial of an attached session, such as that of a standby. No caller waits for it, so
+  // A spare is a dial outside a search. No caller waits for it, so
   // it starts after all other dials. At most kSparesMax spares to one address are in progress at a
   // time. A spare counts until its owner drops the Start and calls Schedule.
   static constexpr size_t kSparesMax = 8;
@@ -49,17 +49,8 @@ class DialQueue : public std::enable_shared_from_this<DialQueue> {
     return start;
   }
 
-  // A session that takes a standby instead of dialling hardly loads this loop, so a busy loop would
-  // not slow such sessions down. The node's replies limit their rate instead: no dial starts while
-  // kTakenMax taken standbys await a reply. Each counts until its owner drops `start` and calls
-  // Schedule.
-  static constexpr size_t kTakenMax = 256;
-  void OnStandbyTaken(const Start& start) { taken_.emplace_back(start); }
-
   void Schedule() {
     if (is_scheduled_ || (waiting_.empty() && FindSparesWithRoom() == nullptr)) return;
-    if (taken_.size() >= kTakenMax) ForgetEnded(taken_);
-    if (taken_.size() >= kTakenMax) return;
     is_scheduled_ = true;
     boost::asio::post(strand_, [self = shared_from_this()] { self->BeginNext(); });
   }
@@ -77,12 +68,9 @@ class DialQueue : public std::enable_shared_from_this<DialQueue> {
     for (; first == nullptr && !queue.empty(); queue.pop_front()) first = queue.front().lock();
     return first;
   }
-  static void ForgetEnded(std::vector<Start::weak_type>& starts) {
-    std::erase_if(starts, [](const Start::weak_type& start) { return start.expired(); });
-  }
   Spares* FindSparesWithRoom() {
     for (auto& [address, spares] : spares_) {
-      ForgetEnded(spares.begun);
+      std::erase_if(spares.begun, [](const Start::weak_type& start) { return start.expired(); });
       if (!spares.waiting.empty() && spares.begun.size() < kSparesMax) return &spares;
     }
     return nullptr;
@@ -96,7 +84,7 @@ class DialQueue : public std::enable_shared_from_this<DialQueue> {
     return next;
   }
   void BeginNext() {
-    for (int begun = 0; begun < starts_per_round_ && taken_.size() < kTakenMax; ++begun) {
+    for (int begun = 0; begun < starts_per_round_; ++begun) {
       if (const Start next = TakeNext()) (*next)();
     }
     is_scheduled_ = false;
@@ -106,7 +94,6 @@ class DialQueue : public std::enable_shared_from_this<DialQueue> {
   const Strand strand_;
   const int starts_per_round_;
   Queue waiting_;
-  std::vector<Start::weak_type> taken_;
   std::map<std::string, Spares> spares_;
   bool is_scheduled_ = false;
 };

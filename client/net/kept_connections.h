@@ -34,6 +34,9 @@ class KeptConnections {
                                                  BootClock::duration idle_max);
   void CloseAll();
 
+  // The probe's other connections, while it calls those who have waited for it.
+  std::vector<std::shared_ptr<Connection>> offered;
+
  private:
   struct Entry {
     std::shared_ptr<Connection> connection;

@@ -110,16 +110,18 @@ std::string RequestEncoder::LeaderPoll() {
   return bytes;
 }
 
-void RequestEncoder::StandbyHello(std::string& to, ClusterId cluster_id) {
-  AppendFrame(to, Header(Opcode::kHello, 0), BareHello(kClientFeatureStandby, cluster_id));
+std::string RequestEncoder::StandbyHello(ClusterId cluster_id) {
+  std::string bytes;
+  AppendFrame(bytes, Header(Opcode::kHello, 0), BareHello(kClientFeatureStandby, cluster_id));
+  return bytes;
 }
 
 void RequestEncoder::Hello(std::string& to, const Greeting& greeting, uint64_t cluster_id,
                            absl::string_view access_token, bool wants_relay) {
-  pb::ClientHello hello =
-      BareHello(kClientFeatureMarks | kClientFeatureDenials |
-                    (wants_relay ? kClientFeatureRelay | kClientFeatureLeaderPoll : 0),
-                ClusterId(cluster_id));
+  pb::ClientHello hello = BareHello(
+      kClientFeatureMarks | kClientFeatureDenials |
+          (wants_relay ? kClientFeatureRelay | kClientFeatureLeaderPoll | kClientFeatureSpare : 0),
+      ClusterId(cluster_id));
   hello.set_client_name(greeting.client_name);
   hello.set_token(std::string(access_token));
   hello.set_trace_id(greeting.trace_id);

@@ -223,7 +223,7 @@ bool SessionFsm::Release(LocalTime now, OperationId hold, bool is_unused) {
 
 std::string SessionFsm::OnConnected(LocalTime now, LinkId link, const LinkIdentity& identity) {
   Advance(now);
-  return link_.finder().OnConnected(now, link, identity);
+  return link_.pool().OnConnected(now, link, identity);
 }
 
 void SessionFsm::OnDisconnected(LocalTime now, LinkId link, absl::string_view why,
@@ -254,7 +254,7 @@ bool SessionFsm::OnFrame(LocalTime now, const FrameView& frame) {
     link_.OnReason(frame);
     return false;
   }
-  if (link_.awaits_standby_hello()) return link_.OnStandbyHello(now, frame);
+  if (header.opcode == Opcode::kHello) return true;  // It was sent while the link was a spare.
   if ((header.flags & kFlagReply) == 0) return OnPush(now, frame);
   return (header.request_id & RequestWindow::kRequestIdBit) != 0 ? OnOperationReply(now, frame)
                                                                  : OnLinkReply(now, frame);

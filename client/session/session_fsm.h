@@ -28,8 +28,8 @@
 //
 // Bounds: at most kSequenceWindow requests are unanswered at a time; acquires beyond wait here, at
 // most SessionConfig::pending_operations_max of them. A link exists between Dial and
-// Close/OnDisconnected, and its later events are ignored. Several links can be dialling
-// (leader_finder.h), but only one carries the session.
+// Close/OnDisconnected, and its later events are ignored. Several links can be open
+// (connection_pool.h), but only one carries the session.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_SESSION_FSM_H_
@@ -100,22 +100,17 @@ class SessionFsm {
   void Close(LocalTime now, HoldUse use = HoldUse::kUsed);
 
   // -- the link --
-  // A driver that dials later than the actions ask calls PutOff and Begin on the finder.
-  [[nodiscard]] LeaderFinder& finder() { return link_.finder(); }
+  // A driver that dials later than the actions ask calls PutOff and Begin on the pool.
+  [[nodiscard]] ConnectionPool& pool() { return link_.pool(); }
   // Returns the hello, which the driver must send on this link.
   [[nodiscard]] std::string OnConnected(LocalTime now, LinkId link,
                                         const LinkIdentity& identity = {});
   // Records that the node has sent a part of the TLS handshake. It causes no action.
   void OnHandshake(LocalTime now, LinkId link) {
-    link_.finder().OnHandshake(now, link, operations_.stake().has_holds);
-  }
-  // Instead of Begin and OnConnected: the link is a connection that was parked at `address`.
-  void OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address,
-                      const LinkIdentity& identity = {}) {
-    link_.OnStandbyTaken(now, link, address, identity);
+    link_.pool().OnHandshake(now, link, operations_.stake().has_holds);
   }
   // While a standby would announce a new leader, the session probes its own node less eagerly.
-  void RelyOnStandbys(bool relies) { link_.RelyOnStandbys(relies); }
+  void MayRelyOnStandbys(bool may) { link_.MayRelyOnStandbys(may); }
   // Also: could not connect. `why` is for people.
   void OnDisconnected(LocalTime now, LinkId link, absl::string_view why = kClosedByNode,
                       Permanence permanence = Permanence::kTransient);
@@ -167,6 +162,9 @@ class SessionFsm {
   [[nodiscard]] bool has_timed_out() const { return has_timed_out_; }
   [[nodiscard]] bool must_stay_open() const { return context_.must_stay_open(); }
   [[nodiscard]] bool is_attached() const { return link_.is_attached(); }
+  [[nodiscard]] bool Uses(LinkId link) const {
+    return link == link_.id() && !server_address().empty();
+  }
   [[nodiscard]] bool IsAttachedOn(LinkId link) const { return is_attached() && link == link_.id(); }
   [[nodiscard]] Attachment attachment() const { return link_.attachment(); }
   // Where the current link leads to; empty without one.

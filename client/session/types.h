@@ -52,7 +52,7 @@ struct LinkIdentity {
 // kOtherCluster is permanent only for a caller that insists on its cluster.
 enum class Permanence : uint8_t { kTransient, kPermanent, kOtherCluster };
 
-// See LeaderFinder.
+// See ConnectionPool.
 struct FinderOptions {
   std::vector<std::string> endpoints;  // host:port of nodes; not empty
   std::string first_endpoint;          // if this is not an endpoint, a random one comes first
@@ -64,6 +64,7 @@ struct FinderOptions {
   int64_t backoff_ms_max = 1'000;
   bool any_node = false;       // accept every node of the cluster, and ask for no relay
   int64_t relay_after_ms = 0;  // for this long, a search accepts only the leader itself
+  bool has_standbys = false;   // keep parked spares, whatever the budget and the nodes' version
 };
 
 // What the next open of a session is like (docs/reference/protocol.md, "Sessions").
@@ -90,7 +91,6 @@ struct SessionConfig : FinderOptions {
   // measured round trip, for the server to report the timeout.
   int64_t answer_slack_ms = 500;
   size_t pending_operations_max = 65'536;
-  bool has_standbys = false;  // whether the driver keeps standby connections (standby_plan.h)
   // If true, the open fails without waiting for its timeout once every endpoint has reported an
   // error that a retry cannot fix.
   bool fails_fast = false;
@@ -209,14 +209,20 @@ struct Dial {
   std::string address;
 };
 
+// Asks the node for another hello.
+struct Poll {
+  LinkId link;
+  std::string bytes;
+};
+
 // The driver first closes links, and then dials. Several dials can be open at once.
 struct LinkActions {
   std::vector<LinkId> close;  // no more events are expected from these links
   std::vector<Dial> dial;
-  std::vector<LinkId> poll;  // the driver sends RequestEncoder::LeaderPoll() on these
+  std::vector<Poll> poll;
 
   void Close(LinkId link) {
-    std::erase(poll, link);
+    std::erase_if(poll, [link](const Poll& pending) { return pending.link == link; });
     const auto is_unseen = [link](const Dial& pending) { return pending.link == link; };
     if (std::erase_if(dial, is_unseen) == 0) close.push_back(link);
   }

@@ -7,7 +7,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/session/request_encoder.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/check.h"
 #include "tests/support/acquire_options.h"
@@ -16,6 +15,7 @@ namespace lockd::sim {
 namespace {
 
 constexpr size_t kClaimingTask = 2;
+constexpr size_t kSparesMax = 8;
 constexpr size_t kSentBytesKept = 64 * 1024;
 // Sections of a cached lock go on all the time: shorter ones would only slow the run down.
 constexpr Time kSectionTime = 100 * kMillis;
@@ -81,6 +81,7 @@ client::SessionConfig SimClient::MakeConfig(int64_t ttl_ms, int64_t grace_ms) co
   config.owner_id = absl::StrCat("client-", options_.host);
   config.ttl_ms = ttl_ms;
   config.grace_ms = grace_ms;
+  config.has_standbys = options_.spares == Spares::kStandbys;
   return config;
 }
 
@@ -113,6 +114,7 @@ void SimClient::StartMachine(client::SessionConfig config) {
   fsm_links_.clear();
   fsm_ = std::make_unique<client::SessionFsm>(std::move(config), std::move(nonce), random_.Next(),
                                               clock_.Now(), options_.used_numbers);
+  if (options_.spares == Spares::kAsWithTls) fsm_->pool().set_budget(kSparesMax);
 }
 
 void SimClient::Crash() {
@@ -258,8 +260,8 @@ void SimClient::CarryOut(client::SessionActions actions) {
     links_.emplace(dial.link, link);
     fsm_links_.emplace(link, dial.link);
   }
-  for (const client::LinkId link : actions.poll) {
-    network_->Send(links_.at(link), options_.host, client::RequestEncoder::LeaderPoll());
+  for (client::Poll& poll : actions.poll) {
+    network_->Send(links_.at(poll.link), options_.host, std::move(poll.bytes));
   }
   if (!actions.send.empty()) {
     if (!fsm_->is_attached()) attach_link_ = actions.send_link;
@@ -583,8 +585,9 @@ void SimClient::OnDialed(LinkId link) {
   InProcess([this, link] {
     const auto found = fsm_links_.find(link);
     if (found == fsm_links_.end()) return;
-    sent_ = fsm_->OnConnected(clock_.Now(), found->second);
-    if (!sent_.empty()) network_->Send(link, options_.host, sent_);
+    const std::string hello = fsm_->OnConnected(clock_.Now(), found->second);
+    if (fsm_->pool().is_searching()) sent_ = hello;
+    if (!hello.empty() && !stalls_handshakes_) network_->Send(link, options_.host, hello);
     ScheduleTurn();
   });
 }

@@ -38,12 +38,14 @@ namespace lockd::sim {
 
 class SimClient : public ClientProcess, public Host {
  public:
+  enum class Spares : uint8_t { kNone, kAsWithTls, kStandbys };
   struct Options {
     HostId host;
     uint64_t seed = 0;
     Swarm swarm;
     client::UsedNumbers used_numbers = {};  // by each of its sessions
     std::vector<std::string> endpoints;
+    Spares spares = Spares::kNone;
     ClientListener* listener = nullptr;
     const HoldLedger* holds = nullptr;  // null: this run does not follow the log
     Omissions omitted_operations;       // acquires of this run that are not made, for shrinking
@@ -63,8 +65,11 @@ class SimClient : public ClientProcess, public Host {
   void Pause();
   void Resume();
   void Finish() override;
+  // While this is set, its dials connect, but get no answer, as if a handshake took for ever.
+  void StallHandshakes(bool stalls) { stalls_handshakes_ = stalls; }
 
   [[nodiscard]] bool is_up() const override { return fsm_ != nullptr; }
+  [[nodiscard]] Spares spares() const { return options_.spares; }
   [[nodiscard]] bool is_paused() const { return is_paused_; }
   [[nodiscard]] bool is_finished() const override { return is_finished_; }
   // Believes in a hold at this moment.
@@ -189,6 +194,7 @@ class SimClient : public ClientProcess, public Host {
   uint64_t life_ = 0;     // of the process
   uint64_t session_ = 0;  // counts the machines of all lives
   bool is_paused_ = false;
+  bool stalls_handshakes_ = false;
   bool is_finishing_ = false;
   bool is_finished_ = false;
   bool is_closing_ = false;

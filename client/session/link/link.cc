@@ -25,14 +25,15 @@ Link::Link(SessionContext& context, std::string nonce, uint64_t seed, LocalTime 
       nonce_(std::move(nonce)),
       timeouts_(context.config),
       random_(seed),
-      finder_(context.config, random_.Next(), context.actions, context.endpoint_errors),
+      pool_(context.config, random_.Next(), context.actions, context.endpoint_errors),
       decoder_(kClientFrameBytesMax),
       open_kind_(context.config.open_kind),
       next_transmission_(used.transmission + 1),
       last_control_id_(used.control_id) {
   LOCKD_CHECK(nonce_.size() == kNonceBytes, "a nonce of ", nonce_.size(), " bytes");
-  finder_.set_cluster_id(context.config.cluster_id);
-  finder_.Start(now);
+  pool_.set_cluster_id(context.config.cluster_id);
+  pool_.set_patience_ns(timeouts_.patience_ns);
+  pool_.Start(now);
 }
 
 void Link::TakeOver(const pb::SessionTicket& ticket) {
@@ -42,7 +43,7 @@ void Link::TakeOver(const pb::SessionTicket& ticket) {
 }
 
 void Link::WriteTo(pb::SessionTicket* ticket) const {
-  ticket->set_cluster_id(finder_.cluster_id().value());
+  ticket->set_cluster_id(pool_.cluster_id().value());
   ticket->set_nonce(nonce_);
   ticket->set_attaches(attaches_sent_);
   ticket->set_transmission(next_transmission_ - 1);
@@ -57,7 +58,7 @@ void Link::OnTime(LocalTime now, const Stake& stake) {
     if (!is_silent_ && (gives_up || now >= SilentAt(stake))) OnSilence(now);
     if (gives_up) Disconnect();
   }
-  finder_.OnTime(now);
+  pool_.OnTime(now);
   if (state_ == State::kSearching) return;
   const bool renews = now >= keep_alive_at_;
   if (renews) SendKeepAlive(now);
@@ -65,7 +66,9 @@ void Link::OnTime(LocalTime now, const Stake& stake) {
   const bool pings_too =
       renews && has_epoch() && timeouts_.grace_ping_ns >= timeouts_.keep_alive_ns;
   if (pings_too || now >= PingAt(stake)) SendPing(now);
-  if (stake.needs_feature_level && is_attached() && members_request_id_ == 0) AskForMembers(now);
+  const bool needs_members = now >= need_members_at_ || (stake.needs_feature_level &&
+                                                         is_attached() && members_request_id_ == 0);
+  if (needs_members) AskForMembers(now);
 }
 
 void Link::OnSilence(LocalTime now) {
@@ -74,14 +77,13 @@ void Link::OnSilence(LocalTime now) {
   give_ups_ = std::min(give_ups_ + 1, kGiveUpsMax);
   silent_leader_ = leader_;
   is_silent_ = true;
-  finder_.set_patience_ns(0);  // Other nodes may be silent too.
-  finder_.OnFailure(now, relayed_to_ == server_address_ ? "" : relayed_to_);
+  Search(now, relayed_to_, 0);
 }
 
 LocalTime Link::NextWakeup(const Stake& stake) const {
-  if (state_ == State::kSearching) return finder_.NextWakeup();
-  return std::min(
-      {keep_alive_at_, PingAt(stake), SilentAt(stake), GiveUpAt(stake), finder_.NextWakeup()});
+  if (state_ == State::kSearching) return pool_.NextWakeup();
+  return std::min({keep_alive_at_, PingAt(stake), SilentAt(stake), GiveUpAt(stake),
+                   need_members_at_, pool_.NextWakeup()});
 }
 
 // Returns when the next ping is due, or kNeverLocal. Pings write nothing to the log. They keep the
@@ -143,59 +145,37 @@ LocalTime Link::GiveUpAt(const Stake& stake) const {
 
 void Link::OnBytes(LocalTime now, LinkId link, absl::string_view bytes) {
   if (link == id_ && state_ != State::kSearching) return decoder_.Feed(bytes);
-  std::optional<LeaderFinder::Found> found = finder_.OnBytes(now, link, bytes);
+  std::optional<ConnectionPool::Found> found = pool_.OnBytes(now, link, bytes);
   if (!found) return FailIfMisconfigured();
-  Use(now, link, found->address, found->identity);
-  // The credential files may have changed since a kept link was dialled.
-  if (found->hello.is_repeated && !context_.session_id.is_zero()) has_fallback_ = true;
-  decoder_ = std::move(found->decoder);
-  // A relay's hello covers only a part of the path.
-  if (found->hello.leader_address.empty()) fastest_step_ns_ = found->hello_ns;
-  SetRoundTrip(std::max(context_.round_trip_ns, std::min(found->hello_ns, kRoundTripNsMax)));
-  OnHello(now, found->hello);
-  if (open_kind_ == OpenKind::kWithAcquire && context_.session_id.is_zero()) {
-    // Without a leader the open fails, and its acquire would count as unanswered.
-    open_index_ = found->hello.leader.is_zero() ? 0 : found->hello.open_index;
-  }
+  Use(now, *std::move(found));
   if (!awaits_first_acquire()) SendOpenOrAttach(now);
 }
 
-// The cluster id is known and the node has announced that it leads, so the attach does not wait for
-// its hello.
-void Link::OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address,
-                          const LinkIdentity& identity) {
-  const std::string hello = finder_.OnConnected(now, link, identity);
-  if (!finder_.Choose(link, address)) return;
-  Use(now, link, address, identity);
-  was_standby_ = awaits_standby_hello_ = true;
-  busy_until_ = now + timeouts_.standby_busy_ns;
-  context_.actions.send = hello;
-  SendOpenOrAttach(now);
-}
-
-void Link::Use(LocalTime now, LinkId link, absl::string_view address,
-               const LinkIdentity& identity) {
+void Link::Use(LocalTime now, ConnectionPool::Found found) {
   Disconnect();
+  const NodeHello& hello = found.hello;
   state_ = State::kAttaching;
-  id_ = link;
-  server_address_ = std::string(address);
-  has_fallback_ = identity.has_fallback;
+  id_ = found.link;
+  server_address_ = std::move(found.address);
+  decoder_ = std::move(found.decoder);
   heard_at_ = now;
-  fastest_step_ns_ = INT64_MAX;
-}
-
-void Link::OnHello(LocalTime now, const NodeHello& hello) {
   node_ = hello.node;
   leader_ = hello.leader;
+  relayed_to_ = hello.leader_address;
   offers_poll_ = hello.offers_poll;
   in_flight_max_ = std::max(hello.requests_in_flight_max, kInFlightMin) - kInFlightMin / 2;
-  SetRelayedTo(now, hello.leader_address);
-}
-
-void Link::SetRelayedTo(LocalTime now, const std::string& leader) {
-  relayed_to_ = leader;
-  if (leader.empty()) return finder_.Stop();
-  finder_.Approach(now, leader);
+  // The credential files may have changed since a spare was dialled.
+  has_fallback_ =
+      found.identity.has_fallback || (hello.is_repeated && !context_.session_id.is_zero());
+  was_spare_ = hello.is_repeated && hello.leads();
+  if (was_spare_ && context_.config.has_standbys) busy_until_ = now + timeouts_.standby_busy_ns;
+  // A relay's hello covers only a part of the path.
+  fastest_step_ns_ = relayed_to_.empty() ? found.hello_ns : INT64_MAX;
+  SetRoundTrip(std::max(context_.round_trip_ns, std::min(found.hello_ns, kRoundTripNsMax)));
+  if (open_kind_ == OpenKind::kWithAcquire && context_.session_id.is_zero()) {
+    // Without a leader the open fails, and its acquire would count as unanswered.
+    open_index_ = hello.leader.is_zero() ? 0 : hello.open_index;
+  }
 }
 
 // The estimate is the fastest exchange on this connection, because slower ones include the time
@@ -208,13 +188,13 @@ void Link::MeasureRoundTrip(LocalTime now, LocalTime sent_at) {
 
 void Link::SetRoundTrip(int64_t ns) {
   context_.round_trip_ns = ns;
-  finder_.set_round_trip_ns(std::min(ns, kRoundTripNsMax));
+  pool_.set_round_trip_ns(std::min(ns, kRoundTripNsMax));
 }
 
 void Link::OnDisconnected(LocalTime now, LinkId link, absl::string_view why,
                           Permanence permanence) {
   if (link != id_ || state_ == State::kSearching) {
-    finder_.OnClosed(now, link, why, permanence);
+    pool_.OnClosed(now, link, why, permanence);
   } else {
     context_.endpoint_errors.Note(server_address_, why, permanence);
     state_ = State::kSearching;  // There is nothing left to close.
@@ -241,11 +221,10 @@ bool Link::NextFrame(LocalTime now, FrameView* frame) {
   if (result == FrameDecoder::Result::kFrame) {
     if (std::exchange(is_silent_, false)) {
       if (has_epoch()) {
-        finder_.OnServed();
+        pool_.OnServed();
         context_.endpoint_errors.Clear();
       }
-      finder_.Stop();
-      SetRelayedTo(now, relayed_to_);
+      pool_.Settle(now);
     }
     return true;
   }
@@ -265,7 +244,7 @@ void Link::Disconnect() {
   waiter_ping_ns_ = 0;
   keep_alive_at_ = kNeverLocal;
   busy_until_ = LocalTime();
-  was_standby_ = awaits_standby_hello_ = false;
+  need_members_at_ = kNeverLocal;
   relayed_to_.clear();
   server_address_.clear();
   decoder_ = FrameDecoder(kClientFrameBytesMax);
@@ -273,36 +252,39 @@ void Link::Disconnect() {
 
 void Link::Drop() {
   Disconnect();
-  finder_.Stop();
+  pool_.Stop();
 }
 
 void Link::Retry(LocalTime now, std::string hint, int64_t at_least_ms) {
-  if (hint == server_address_) hint.clear();
+  Search(now, std::move(hint), at_least_ms);
   Disconnect();
-  finder_.set_patience_ns(timeouts_.patience_ns);
-  finder_.OnFailure(now, hint, at_least_ms);
 }
 
-// A node that names a leader and still cannot attach the session would win every further search.
-// Standbys already are connections to the other nodes.
+// If the leader is alive, no standby announces another, and the session needs time to find a path.
+void Link::Search(LocalTime now, std::string hint, int64_t at_least_ms) {
+  if (hint == server_address_) hint.clear();
+  pool_.Search(now, {.hint = std::move(hint),
+                     .at_least_ms = at_least_ms,
+                     .notice_wait_ns = std::min(timeouts_.standby_notice_ns,
+                                                (context_.lease.jeopardy() - now) / 3)});
+}
+
 void Link::OnLeaderLost(LocalTime now, std::string hint, int64_t at_least_ms) {
-  if (!offers_poll_ || context_.config.has_standbys || !(has_epoch() || hint.empty())) {
-    return Retry(now, std::move(hint), at_least_ms);
-  }
-  LeaderFinder::Found used{.link = id_,
-                           .address = server_address_,
-                           .hello = {.node = node_},
-                           .decoder = std::move(decoder_),
-                           .hello_ns = context_.round_trip_ns,
-                           .identity = {.has_fallback = has_fallback_}};
+  if (!offers_poll_) return Retry(now, std::move(hint), at_least_ms);
+  ConnectionPool::Found used{.link = id_,
+                             .address = server_address_,
+                             .decoder = std::move(decoder_),
+                             .hello_ns = context_.round_trip_ns,
+                             .identity = {.has_fallback = has_fallback_}};
+  const bool has_served = has_epoch();
   state_ = State::kSearching;  // so that Retry closes nothing
   Retry(now, std::move(hint), at_least_ms);
-  finder_.TakeBack(now, std::move(used));
+  pool_.TakeBack(now, std::move(used), has_served);
 }
 
 void Link::NoteSilence() {
   if (state_ != State::kSearching) context_.endpoint_errors.NoteSilence(server_address_, kSlowNode);
-  finder_.NoteSilence();
+  pool_.NoteSilence();
 }
 
 // ---- The link's own requests
@@ -373,6 +355,7 @@ void Link::SendKeepAlive(LocalTime now) {
 void Link::AskForMembers(LocalTime now) {
   members_request_id_ = NextControlId();
   ask_for_members_at_ = now + kMembersAgeNs;
+  need_members_at_ = kNeverLocal;
   context_.encoder->Status(context_.actions.send, members_request_id_);
 }
 

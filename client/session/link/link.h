@@ -1,5 +1,5 @@
 // Link keeps a session attached to the leader, directly or through a relay. It opens or attaches
-// the session at the node that LeaderFinder has found, and renews the lease. It leaves a node that
+// the session at the node that ConnectionPool has found, and renews the lease. It leaves a node that
 // has lost the leader, or violates the protocol.
 //
 //                a usable hello                reply
@@ -29,7 +29,7 @@
 
 #include "absl/strings/string_view.h"
 #include "client/session/context.h"
-#include "client/session/link/leader_finder.h"
+#include "client/session/link/connection_pool.h"
 #include "client/session/link/session_timeouts.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
@@ -64,10 +64,11 @@ class Link {
   [[nodiscard]] LocalTime NextWakeup(const Stake& stake) const;
 
   // -- The connections, as in SessionFsm. Events of closed ones are ignored. --
-  [[nodiscard]] LeaderFinder& finder() { return finder_; }
-  void OnStandbyTaken(LocalTime now, LinkId link, absl::string_view address,
-                      const LinkIdentity& identity);
-  void RelyOnStandbys(bool relies) { relies_on_standbys_ = relies; }
+  [[nodiscard]] ConnectionPool& pool() { return pool_; }
+  // If the session has standbys, it may then ping less while one would announce a new leader.
+  void MayRelyOnStandbys(bool may) {
+    relies_on_standbys_ = may && context_.config.has_standbys && pool_.AwaitsNotice();
+  }
   void OnDisconnected(LocalTime now, LinkId link, absl::string_view why, Permanence permanence);
   void OnBytes(LocalTime now, LinkId link, absl::string_view bytes);
   // Extracts the next complete frame. Returns false if there is none, or the connection is closed.
@@ -82,7 +83,6 @@ class Link {
 
   // -- frames --
   void OnReason(const FrameView& frame);
-  bool OnStandbyHello(LocalTime now, const FrameView& frame);
   // Handles the reply to one of the link's own requests. Stores in `update` what concerns the
   // operations: the whole reply to an attach, or the marks in the reply to a keep-alive. Stores in
   // `first` the reply to an acquire that has travelled with the open.
@@ -115,14 +115,13 @@ class Link {
   void SendClose(LocalTime now);
 
   [[nodiscard]] LinkId id() const { return id_; }  // of the latest connection that was used
-  [[nodiscard]] bool awaits_standby_hello() const { return awaits_standby_hello_; }
   // A session with a silent node does not count as attached, so that its requests wait.
   [[nodiscard]] bool is_attached() const { return has_epoch() && !is_silent_; }
   // Returns the address of the current node, or an empty string during a search.
   [[nodiscard]] const std::string& server_address() const { return server_address_; }
   // Requires is_attached().
   [[nodiscard]] Attachment attachment() const {
-    return {.address = server_address_, .node = node_, .cluster_id = finder_.cluster_id()};
+    return {.address = server_address_, .node = node_, .cluster_id = pool_.cluster_id()};
   }
   [[nodiscard]] const std::string& relayed_to() const { return relayed_to_; }
   // The node's limit on requests in flight, minus a reserve for the link's own requests.
@@ -144,9 +143,8 @@ class Link {
   // link.cc
   void OnSilence(LocalTime now);
   // Makes this the session's connection.
-  void Use(LocalTime now, LinkId link, absl::string_view address, const LinkIdentity& identity);
-  void OnHello(LocalTime now, const NodeHello& hello);
-  void SetRelayedTo(LocalTime now, const std::string& leader);
+  void Use(LocalTime now, ConnectionPool::Found found);
+  void Search(LocalTime now, std::string hint, int64_t at_least_ms);
   void Disconnect();
   void MeasureRoundTrip(LocalTime now, LocalTime sent_at);
   void SetRoundTrip(int64_t ns);
@@ -180,14 +178,13 @@ class Link {
   std::string nonce_before_;  // from a ticket; empty once the takeover is complete
   const SessionTimeouts timeouts_;
   Random random_;
-  LeaderFinder finder_;
+  ConnectionPool pool_;
 
   State state_ = State::kSearching;
   bool is_silent_ = false;
   LinkId id_;
   bool offers_poll_ = false;
-  bool was_standby_ = false;
-  bool awaits_standby_hello_ = false;
+  bool was_spare_ = false;  // The connection leads to the leader, and needed no dial.
   bool relies_on_standbys_ = false;
   bool has_fallback_ = false;  // see LinkIdentity
   std::optional<std::string> denial_;
@@ -217,8 +214,9 @@ class Link {
   std::deque<Control> controls_;  // unanswered, oldest first
 
   // The request for the member list is not in controls_, because no timeout applies to it.
-  uint32_t members_request_id_ = 0;  // zero if no such request is in flight
-  LocalTime ask_for_members_at_{};
+  uint32_t members_request_id_ = 0;          // zero if no such request is in flight
+  LocalTime ask_for_members_at_{};           // with a keep-alive
+  LocalTime need_members_at_ = kNeverLocal;  // even without one
 };
 
 }  // namespace lockd::client

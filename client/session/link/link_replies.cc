@@ -14,6 +14,7 @@ namespace {
 // An open that meets a quota or a limit of the cluster is repeated for this long. That is enough
 // for a session or connection that is just closing, and it paces callers that open in a loop.
 constexpr int64_t kLimitRetryMs = 500;
+constexpr int64_t kShortSessionMs = 1'000;
 
 }  // namespace
 
@@ -25,16 +26,7 @@ void Link::OnReason(const FrameView& frame) {
                                 !controls_.empty() && controls_.front().has_acquire;
   if (is_first_refused) open_kind_ = OpenKind::kPlain;
   context_.endpoint_errors.Note(server_address_, reason.message(),
-                                PermanenceOf(reason, awaits_standby_hello_));
-}
-
-bool Link::OnStandbyHello(LocalTime now, const FrameView& frame) {
-  const std::optional<NodeHello> hello = finder_.ReadHello(server_address_, frame);
-  if (!hello) return false;
-  if (hello->is_parked) return true;  // The reply to our hello follows.
-  awaits_standby_hello_ = false;
-  OnHello(now, *hello);
-  return true;
+                                PermanenceOf(reason, /*is_before_hello=*/false));
 }
 
 bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply* update,
@@ -56,7 +48,7 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
   // The cluster has formed since the hello, and only another hello reveals its id. The repeated
   // request then finds the same session. The first one was sent because its error would have
   // explained what the cluster waits for.
-  if (finder_.cluster_id().is_zero()) return false;
+  if (pool_.cluster_id().is_zero()) return false;
   switch (control.opcode) {
     case Opcode::kOpenSession: {
       pb::OpenSessionReply reply;
@@ -116,7 +108,11 @@ bool Link::OnOpenReply(LocalTime now, const Control& control, const pb::OpenSess
   }
   OnAttached(now, control.sent_at, ConnectionEpoch(reply.epoch()));
   // With several endpoints, a short session need not ask at all.
-  if (context_.config.endpoints.size() == 1) AskForMembers(now);
+  if (context_.config.endpoints.size() == 1) {
+    AskForMembers(now);
+  } else if (pool_.budget() > 0) {
+    need_members_at_ = AddMs(now, kShortSessionMs);
+  }
   return true;
 }
 
@@ -152,9 +148,9 @@ bool Link::OnAttachReply(LocalTime now, const Control& control,
   context_.lease.CreditPing(control.sent_at);
   OnAttached(now, control.sent_at, ConnectionEpoch(reply.epoch()));
   // A membership change may have caused the reconnect. The link therefore asks for the member list.
-  // If it has taken a standby, it asks only with the next keep-alive: this node is a configured
-  // endpoint, and is busy with reconnecting clients.
-  if (was_standby_) {
+  // If it has taken a spare, it asks only with the next keep-alive, because the leader is busy with
+  // the other clients.
+  if (was_spare_) {
     ask_for_members_at_ = now;
   } else {
     AskForMembers(now);
@@ -166,11 +162,12 @@ void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
   state_ = State::kAttached;
   epoch_ = epoch;
   if (leader_ != silent_leader_) give_ups_ = 0;
-  finder_.OnServed();
+  pool_.OnServed();
   context_.endpoint_errors.Clear();
   ScheduleKeepAlive(sent_at);
   pinged_at_ = sent_at;
-  busy_until_ = was_standby_ ? now + timeouts_.standby_busy_ns : LocalTime();
+  busy_until_ =
+      was_spare_ && context_.config.has_standbys ? now + timeouts_.standby_busy_ns : LocalTime();
   // After the first epoch, a close starts no grace until the leader gets a ping.
   if (context_.config.grace_ms > 0 && epoch.value() > 1) SendPing(now);
 }
@@ -187,18 +184,18 @@ bool Link::OnMembers(LocalTime now, const FrameView& frame) {
     if (metric.name() != "feature_level") continue;
     context_.feature_level = std::max(context_.feature_level, metric.value());
   }
-  std::vector<std::string> addresses;
-  addresses.reserve(static_cast<size_t>(status.members_size()));
-  std::string relayed_to = status.leader_id() == status.node_id() ? "" : relayed_to_;
+  // The leader may have changed between the hello and the attach.
+  const NodeId leader{status.leader_id()};
+  const bool is_relayed = status.leader_id() != status.node_id();
+  if (!is_relayed) relayed_to_.clear();
+  std::vector<ConnectionPool::Member> members;
+  context_.actions.members.clear();
   for (const pb::MemberRecord& member : status.members()) {
-    addresses.push_back(member.client_address());
-    if (member.node_id() == status.leader_id() && member.node_id() != status.node_id()) {
-      relayed_to = member.client_address();
-    }
+    members.push_back({NodeId{member.node_id()}, member.client_address()});
+    context_.actions.members.push_back(member.client_address());
+    if (is_relayed && members.back().node == leader) relayed_to_ = member.client_address();
   }
-  finder_.OnMembers(addresses);
-  context_.actions.members = std::move(addresses);
-  SetRelayedTo(now, relayed_to);  // The leader may have changed between the hello and the attach.
+  pool_.OnMembers(now, members, {leader, relayed_to_});
   return true;
 }
 

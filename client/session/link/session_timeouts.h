@@ -5,7 +5,7 @@
 // half of the window, so by then the client must have detected a dead leader, found its successor,
 // and attached the session there:
 //
-//   last reply    ping          disconnect    search (leader_finder.h)   attached   half
+//   last reply    ping            silence     search (connection_pool.h) attached   half
 //       ├── 1/10 ────┼────── 1/6 ──────┼─────────────────────────────────────┼────────┤
 //
 // The first two steps take at most 500 ms each, even in a long window, because the session's
@@ -43,11 +43,8 @@ struct SessionTimeouts {
   // How long a single reply may take, even if other frames arrive.
   int64_t answer_ns;
 
-  // How long a search waits for a busy member after the leader has closed the link or resigned.
+  // How long a search waits for a leader that has accepted a connection, before it takes a relay.
   int64_t patience_ns;
-
-  // The limit from the dial of a standby to its hello.
-  int64_t connect_ns_max;
 
   // How long to wait for a standby's node to announce that it leads, before dialling instead.
   int64_t standby_notice_ns;

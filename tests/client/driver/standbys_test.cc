@@ -114,12 +114,14 @@ TEST_F(StandbysTest, ReplaceNoPingsOfAWaiter) {
   EXPECT_LE(tap.sends, 15u);
 }
 
-TEST_F(StandbysTest, LeaveNoReleaseOnASilentConnection) {
+TEST_F(StandbysTest, RepeatAReleaseThatMetASilentConnection) {
   Open(true, {.ttl = 60s});
   WatchedEnvironment::Tap& old = Attached();
   old.is_muted = true;
   held_ = {};
-  EXPECT_TRUE(cluster_.AdvanceUntil([&] { return old.listener.expired(); }, 600ms));
+  // Half a second of silence, and two seconds for an announcement.
+  EXPECT_TRUE(cluster_.AdvanceUntil([&] { return old.listener.expired(); }, 2'900ms));
+  EXPECT_TRUE(Try("kept").granted());
 }
 
 TEST_F(StandbysTest, KeepTheSessionAtABusyLeader) {
@@ -156,6 +158,8 @@ TEST_P(StandbysWithTtl, ReplaceASilentConnectionBeforeJeopardy) {
     old.is_muted = true;
     ASSERT_FALSE(cluster_.AdvanceUntil(is_near_jeopardy, ttl / 2)) << phase;
     ASSERT_TRUE(old.listener.expired());
+    for (const auto& one : environment_.Open()) one.tap->sends = 0;  // The search has polled them.
+    cluster_.Advance(ttl / 3);
   }
 }
 

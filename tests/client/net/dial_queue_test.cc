@@ -29,23 +29,5 @@ TEST(DialQueue, BeginsSparesLastAndOnlyAFewForEachAddress) {
   EXPECT_EQ(begun, "a");
 }
 
-TEST(DialQueue, WaitsWhileManyTakenStandbysAreUnanswered) {
-  boost::asio::io_context context;
-  const auto queue = std::make_shared<DialQueue>(Strand(context.get_executor()), 8);
-  size_t begun = 0;
-  std::vector<DialQueue::Start> starts(DialQueue::kTakenMax + 2);
-  for (DialQueue::Start& start : starts) {
-    start = queue->Add([&] { queue->OnStandbyTaken(starts[begun++]); });
-  }
-  context.run();
-  EXPECT_EQ(begun, DialQueue::kTakenMax);
-
-  starts.front() = nullptr;
-  queue->Schedule();
-  context.restart();
-  context.run();
-  EXPECT_EQ(begun, DialQueue::kTakenMax + 1);
-}
-
 }  // namespace
 }  // namespace lockd::client

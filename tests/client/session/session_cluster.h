@@ -136,7 +136,7 @@ class ClusterClient {
         Send(dial.link, fsm_.OnConnected(env_.now(), dial.link));
       }
     }
-    for (const LinkId link : actions.poll) Send(link, RequestEncoder::LeaderPoll());
+    for (const Poll& poll : actions.poll) Send(poll.link, poll.bytes);
     happened = happened || !actions.poll.empty();
     Send(actions.send_link, actions.send);
     return Collect(std::move(actions)) || happened;

@@ -35,9 +35,9 @@ TEST(SessionLink, ADialThatIsPutOffHasAllItsTimeAndGoesToTheLeaderFoundMeanwhile
   harness.Disconnect();
   while (!harness.dialed().has_value()) harness.AdvanceToWakeup();
   const LinkId link = harness.dialed()->link;
-  harness.fsm().finder().PutOff(link);
+  harness.fsm().pool().PutOff(link);
   harness.Advance(2'000);
-  EXPECT_EQ(harness.fsm().finder().Begin(harness.now(), link, "node-z:1"), "node-z:1");
+  EXPECT_EQ(harness.fsm().pool().Begin(harness.now(), link, "node-z:1"), "node-z:1");
   harness.Advance(249);
   EXPECT_EQ(harness.links().size(), 1u);
   harness.Advance(4'750);

@@ -55,15 +55,13 @@ TEST(EndpointErrors, AnOpenFailsFastOnlyIfEveryEndpointRefusesIt) {
   config.endpoints = {"a:1", "b:1"};
   config.fails_fast = true;
   SessionHarness harness(config);
-  const auto refuse = [&harness](Permanence permanence) {
-    harness.Disconnect(permanence);
-    if (!harness.opened().has_value()) harness.AdvanceToWakeup();
+  const auto refuse = [&harness](Permanence at_b) {
+    while (!harness.dialed().has_value()) harness.AdvanceToWakeup();
+    harness.Disconnect(harness.dialed()->address == "b:1" ? at_b : Permanence::kPermanent);
   };
-  refuse(Permanence::kPermanent);
-  refuse(Permanence::kTransient);
-  refuse(Permanence::kPermanent);
+  for (int i = 0; i < 6; ++i) refuse(Permanence::kTransient);
   EXPECT_FALSE(harness.opened().has_value());
-  refuse(Permanence::kPermanent);
+  for (int i = 0; i < 4 && !harness.opened().has_value(); ++i) refuse(Permanence::kPermanent);
   ASSERT_TRUE(harness.opened().has_value());
   EXPECT_EQ(harness.opened()->status, OpenStatus::kMisconfigured);
   EXPECT_THAT(harness.opened()->message, StartsWith(kCannotConnect));
@@ -113,7 +111,7 @@ TEST(EndpointErrors, AnOpenSaysWhatTheEndpointSaid) {
 
 TEST(EndpointErrors, NobodyIsBlamedForADialThatNeverBegan) {
   SessionHarness harness;
-  harness.fsm().finder().PutOff(harness.dialed()->link);
+  harness.fsm().pool().PutOff(harness.dialed()->link);
   harness.Advance(SessionHarness::Config().operation_timeout_ms);
   ASSERT_TRUE(harness.opened().has_value());
   EXPECT_EQ(harness.opened()->message, "no leader was reached within 5s");

@@ -42,9 +42,10 @@ class SessionRelay : public ::testing::Test, protected SessionHarness {
 TEST_F(SessionRelay, MovesToTheLeaderWithItsUnansweredRequests) {
   OpenRelayed();
   Advance(999);
+  EXPECT_EQ(links().size(), 1u);
+  while (links().size() == 1) AdvanceToWakeup();
   const OperationId acquire = Acquire("a", 0);
   const uint64_t sequence = Take<pb::AcquireRequest>().message.mutation().sequence();
-  Advance(1);
   ASSERT_EQ(links().size(), 2u);
   EXPECT_EQ(links().back().address, "leader:1");
   EXPECT_TRUE(fsm().is_attached());
@@ -61,7 +62,7 @@ TEST_F(SessionRelay, MovesToTheLeaderWithItsUnansweredRequests) {
 TEST_F(SessionRelay, IsKeptIfTheLeadersAddressLeadsToAFollower) {
   OpenRelayed();
   const LinkId relay = dialed()->link;
-  Advance(1'000);
+  Advance(2'000);
   Focus(links().back());
   Greet();
   EXPECT_TRUE(fsm().IsAttachedOn(relay));

@@ -19,9 +19,9 @@ LockRequest WithNotice() {
 TEST(SessionMarks, TheHelloSaysThatTheyAreUnderstood) {
   SessionHarness harness;
   harness.Connect();
-  EXPECT_EQ(
-      harness.Take<pb::ClientHello>().message.features(),
-      kClientFeatureMarks | kClientFeatureDenials | kClientFeatureRelay | kClientFeatureLeaderPoll);
+  EXPECT_EQ(harness.Take<pb::ClientHello>().message.features(),
+            kClientFeatureMarks | kClientFeatureDenials | kClientFeatureRelay |
+                kClientFeatureLeaderPoll | kClientFeatureSpare);
 }
 
 TEST(SessionMarks, TheConfirmationWaitsForTheRelease) {

@@ -136,8 +136,9 @@ class RelayTest(unittest.TestCase):
         self.assertNotEqual(first.wait(TIMEOUT), 0)
 
         hidden.restore()
-        self.assertTrue(eventually(
-            lambda: [cluster.leader()] == [node for node in range(3) if cluster.forwarders[node].clients]))
+        spares = [int(node != cluster.leader()) for node in range(3)]
+        self.assertTrue(eventually(lambda: [len(each.clients) for each in cluster.forwarders] == [1, 1, 1]
+                                   and [cluster.metric(node, "spare_connections") for node in range(3)] == spares))
         self.finish(second)
 
     def test_a_load_balancer_is_the_only_endpoint(self):
