@@ -1,6 +1,7 @@
 #include "tests/sim/simulation.h"
 
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <optional>
 #include <set>
@@ -276,6 +277,9 @@ void Simulation::BuildClients() {
       client.endpoints = {absl::StrCat("node-", BalancerHost(), ":7420")};
       network_.PutBehindBalancer(client.host, BalancerHost());
     }
+    constexpr std::array kSpares = {SimClient::Spares::kNone, SimClient::Spares::kAsWithTls,
+                                    SimClient::Spares::kStandbys, SimClient::Spares::kAsWithTls};
+    if (swarm_.has_spare_connections) client.spares = kSpares[(options_.seed + i) % kSpares.size()];
     client.listener = &client_checks_;
     client.holds = &holds_;
     client.omitted_operations = options_.omit_operations;

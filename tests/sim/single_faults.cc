@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -43,6 +44,7 @@ Swarm SingleFaults::SwarmOf(uint64_t seed) {
   swarm.rates[static_cast<size_t>(Fault::kConnectionStalled)] = 100;
   if (seed >= kFirstCountingSeed) {
     swarm.clients = 12;
+    swarm.has_spare_connections = false;
     swarm.balanced_clients = seed % 2 == 0 ? 0 : swarm.clients;
     swarm.ttl_ms = swarm.grace_ms = 30'000;
   }
@@ -89,7 +91,12 @@ void SingleFaults::Survive(Kind kind) {
   const raft::Term term = run_.HighestTerm();
   const char* const name = kSingleFaultNames.at(static_cast<size_t>(kind));
   run_.trace(absl::StrCat("single fault: ", name, ", victim ", victim.node_id()));
-  Inject(kind, victim);
+  const bool needs_no_handshake = kind != Kind::kSilence && kind <= Kind::kClusterFreeze;
+  if (needs_no_handshake && special_ != Special::kFirewalled) {
+    InjectWithoutHandshakes(kind, victim);
+  } else {
+    Inject(kind, victim);
+  }
   AwaitGoodLeader();
 
   int losses = 0;
@@ -105,6 +112,26 @@ void SingleFaults::Survive(Kind kind) {
               " of a follower caused ", elections, " elections");
   LOCKD_CHECK(kind != Kind::kRestart || elections <= 1,
               "SuccessorStays: the restart of the leader caused ", elections, " elections");
+}
+
+void SingleFaults::InjectWithoutHandshakes(Kind kind, SimNode& victim) {
+  std::set<HostId> prepared;
+  for (size_t i = run_.swarm.balanced_clients; i < run_.clients.size(); ++i) {
+    if (run_.clients[i]->spares() == SimClient::Spares::kNone) continue;
+    run_.clients[i]->StallHandshakes(true);
+    prepared.insert(run_.clients[i]->host());
+  }
+  size_t dials = 0;
+  run_.network.on_stream = [&](HostId from, HostId to) {
+    if (prepared.contains(from) && to != victim.host()) ++dials;
+  };
+  Inject(kind, victim);
+  run_.network.on_stream = nullptr;
+  // Clients cannot tell stopped nodes from dead connections, so they dial in vain.
+  LOCKD_CHECK(dials == 0 || kind == Kind::kClusterFreeze, "NoHandshake: ", prepared.size(),
+              " clients with spares have dialled healthy nodes ", dials, " times");
+  if (kind == Kind::kClusterFreeze) run_.Wait(kNodeOutage);
+  for (const auto& client : run_.clients) client->StallHandshakes(false);
 }
 
 void SingleFaults::LimitHandshakes(Kind kind, size_t per_client_max) {

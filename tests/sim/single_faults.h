@@ -2,6 +2,7 @@
 //
 // Each seed from kFirstSeed on uses the default timeouts. Half of its clients are behind a balancer.
 // In turn, the seeds have no special node, a distant one, or one behind a firewall, throughout.
+// A client with spares that can reach all nodes must survive a failover without a handshake.
 // The seeds from kFirstCountingSeed on instead limit the connections that a failover costs.
 //
 // Threading: one thread.
@@ -45,6 +46,8 @@ class SingleFaults {
   };
 
   void Survive(Kind kind);
+  // Injects the fault while no client that needs no handshake can complete one.
+  void InjectWithoutHandshakes(Kind kind, SimNode& victim);
   // Checks the handshakes for each client that the nodes would count with TLS.
   void LimitHandshakes(Kind kind, size_t per_client_max);
   // Returns when the fault is over.

@@ -141,7 +141,8 @@ struct Swarm {
   size_t nodes = 5;   // 3 or 5 found the cluster
   size_t spares = 0;  // machines that may join it later
   size_t clients = 8;
-  size_t balanced_clients = 0;  // so many of them reach the nodes only through a balancer
+  size_t balanced_clients = 0;        // so many of them reach the nodes only through a balancer
+  bool has_spare_connections = true;  // Half of the clients keep spares, and a quarter standbys.
   size_t locks = 3;
   Time duration = 180 * kSeconds;  // of the faulty part
 
