@@ -17,6 +17,7 @@ CASES = [
     ("IgnoresOptions", "grace", Rule.WRONG_RESULT),
     ("IgnoresOptions", "grace_through_follower", Rule.WRONG_RESULT),
     ("NeverPolls", "no_leader", Rule.WRONG_RESULT),
+    ("KeepsNoSpares", "spares_killed_leader_all_endpoints", Rule.WRONG_RESULT),
     ("LogsNothing", "long_wait_warns", Rule.WARNING),
     ("IgnoresOptions", "max_hold", Rule.WRONG_RESULT),
     ("RestartsLimit", "waiter_keeps_its_limit", Rule.LATE),
@@ -65,6 +66,7 @@ class BrokenAdaptersTest(unittest.TestCase):
         self.assertCountEqual({fault for fault, _, _ in CASES}, faults)
         commands = {fault: [sys.executable, str(FOLDER / "adapters/broken.py"), fault] for fault in faults}
         suite = Suite(self, commands | {"python": [sys.executable, str(FOLDER / "adapters/python_blocking.py")]})
+        suite.adapters["KeepsNoSpares"].unsupported -= {"spares"}
         results = suite.run([Job(SCENARIOS[scenario], [fault], ["python"]) for fault, scenario, _ in CASES])
         for result, (fault, scenario, rule) in zip(results, CASES, strict=True):
             with self.subTest(fault=fault, scenario=scenario):

@@ -274,6 +274,10 @@ class NeverPolls(Client):
         super().__init__(**options)
 
 
+class KeepsNoSpares(Client):
+    """lockd.Client keeps none yet. The test runs the scenario although the adapter says so."""
+
+
 class RefusesRelay(Client):
     def lock(self, **arguments: Any) -> Any:
         if not is_leader(self.options["endpoints"]):

@@ -13,9 +13,9 @@ from .verdicts import TIMEOUT, Rule, Violation, poll
 
 # Even a library may lack these. "election" is the option next-term, "term" is form=election, and "term-options" are lock
 # options for it. "one-cluster" keeps all sessions of a client in one cluster, and "patience" waits before following another.
-# "hand-on" is form=handed-on.
+# "hand-on" is form=handed-on. "spares" are the idle TLS connections that a session keeps to the other nodes by default.
 OPTIONAL_FEATURES = frozenset({"early-close", "election", "exit", "future", "hand-on", "mutex", "native", "once", "one-cluster",
-                               "patience", "term", "term-options"})
+                               "patience", "spares", "term", "term-options"})
 FEATURES = OPTIONAL_FEATURES | {"at-least", "background", "cancel", "dialling", "grace", "jeopardy", "log", "max-hold",
                                 "ownership", "pause", "recovery", "reload", "renewal", "tls"}
 
