@@ -4,6 +4,9 @@
 The exit status is 1 if a holder has lost its lock. The case slow-java instead starts one Java client with 0.15 of a core, and
 fails unless that gets its lock. It needs client/java/build.sh. The case costs prints the CPU time that a node spends on a
 handshake.
+
+Each job keeps spare connections, but only 32 sessions of one client do. After a restart, the handshakes include those that
+replace the spares at the restarted node, for which no holder waits.
 """
 import argparse
 import json
@@ -57,8 +60,13 @@ class Crowd:
     def held(self) -> int:
         return len(json.loads(self.cluster.ask("list", "--json")))
 
+    def spares(self) -> int:
+        """Returns 0 for older nodes, which lack the metric."""
+        return sum(max(0, int(self.cluster.metric(node, "spare_connections"))) for node in range(3))
+
     def handshakes(self, counted: list[int]) -> list[int]:
         """Returns the sums of COUNTERS. A relay's handshake counts at both of its nodes."""
+        time.sleep(0.5)  # The metrics lag, and would attribute an earlier lockctl to the fault.
         pages = [self.cluster.get(node, "/metrics", self.cluster.tls("admin"))[1] for node in counted]
         return [sum(int(page.split(f"\nlockd_{name} ")[1].split()[0]) for page in pages) for name in COUNTERS]
 
@@ -82,7 +90,7 @@ def measure(scope: unittest.TestCase, arguments: argparse.Namespace, fault: str)
 
     leader = int(json.loads(crowd.cluster.get(0, "/health", crowd.cluster.tls("admin"))[1])["leader_id"]) - 1
     counted = [node for node in range(3) if node != leader or fault == "no-leader"]
-    before = crowd.handshakes(counted)
+    before, spares = crowd.handshakes(counted), crowd.spares()
     if fault == "kill":
         crowd.cluster.kill(leader)
     elif fault == "restart":
@@ -96,9 +104,11 @@ def measure(scope: unittest.TestCase, arguments: argparse.Namespace, fault: str)
         subprocess.run(["nft", "delete table ip cut"], check=True)
     time.sleep(SETTLING)
     completed, resumed, failed = (after - start for after, start in zip(crowd.handshakes(counted), before, strict=True))
+    at_restarted = f"; {crowd.handshakes([leader])[0]} completed at the restarted node" if fault == "restart" else ""
     lost = holders - crowd.held()
-    print(f"{fault}: {lost} of {holders} locks lost; {completed - resumed} full, {resumed} resumed and {failed} abandoned "
-          f"handshakes; for each holder, {completed / holders:.1f} completed and {failed / holders:.1f} abandoned", flush=True)
+    print(f"{fault}: {lost} of {holders} locks lost, with {spares} spares; {completed - resumed} full, {resumed} resumed and "
+          f"{failed} abandoned handshakes; for each holder, {completed / holders:.1f} completed and {failed / holders:.1f} "
+          f"abandoned{at_restarted}", flush=True)
     return lost
 
 
