@@ -50,10 +50,15 @@ class ClusterIdProbe::Visit final : public Connection::Listener {
   Visit(const Visit&) = delete;
   Visit& operator=(const Visit&) = delete;
 
-  void PassTo(KeptConnections& kept, const std::string& first_endpoint) {
+  // Clears `first_endpoint` once it is kept, because it may be listed twice.
+  void PassTo(KeptConnections& kept, std::string& first_endpoint) {
     if (!hello_) return;
-    if (endpoint_ == first_endpoint) return kept.Keep(std::move(connection_), true);
-    if (hello_->is_spare) kept.offered.push_back(std::move(connection_));
+    if (endpoint_ == first_endpoint) {
+      first_endpoint.clear();
+      kept.Keep(std::move(connection_), true);
+    } else if (hello_->is_spare) {
+      kept.offered.push_back(std::move(connection_));
+    }
   }
 
  private:
@@ -139,7 +144,8 @@ void ClusterIdProbe::Finish() {
     }
     loop_.cluster->OnProbe(endpoints_, members, found);
     if (kept != nullptr && !members.empty()) {
-      for (const auto& visit : visits_) visit->PassTo(*kept, loop_.cluster->first_endpoint());
+      std::string first_endpoint = loop_.cluster->first_endpoint();
+      for (const auto& visit : visits_) visit->PassTo(*kept, first_endpoint);
     }
   }
   visits_.clear();

@@ -122,13 +122,14 @@ void ConnectionPool::BeginSearch(LocalTime poll_at, LocalTime dial_at, const Add
                                  bool is_first) {
   mode_ = Mode::kSearching;
   polls_start_at_ = poll_at;
+  named_leader_ = NodeId();
   wakeup_ = LocalTime();
   leader_ = hinted != nullptr ? Member{hinted->node, hinted->name} : Member();
   CloseIf([](const Connection& each) { return each.state == State::kQueued; });
   for (Connection& connection : connections_) {
     const bool awaits_notice = connection.hello.is_parked && !connection.hello.leads();
     if (connection.state == State::kIdle) connection.due = awaits_notice ? dial_at : poll_at;
-    connection.hello.leader = NodeId();
+    connection.is_unheard = connection.state == State::kIdle;
   }
   int64_t endpoints = hinted != nullptr ? 1 : 0;
   int64_t learned = hinted != nullptr || is_first ? 1 : 0;
@@ -155,11 +156,11 @@ void ConnectionPool::OnLeaderNamed(LocalTime now, const Member& leader) {
   now = std::max(now, paused_until_);
   if (named->is_tried) {
     // The network may just have returned, and a new dial is quicker than TCP's retransmission.
-    const auto is_unheard = [&](const Connection& each) {
+    const auto is_stuck = [&](const Connection& each) {
       return each.address == named->name && each.state == State::kDialling &&
              now >= AddMs(each.since, kStepMs) + round_trip_ns_;
     };
-    if (Count(is_unheard) > 0) named->dial_at = now;
+    if (Count(is_stuck) > 0) named->dial_at = now;
     return;
   }
   for (Address& address : addresses_) {
@@ -213,14 +214,20 @@ bool ConnectionPool::IsUsable(LocalTime now, const Connection& connection) const
 // A relay and the later move to the leader cost two handshakes, and take as long as one dial.
 LocalTime ConnectionPool::RelayAt(const Connection& connection) const {
   const NodeHello& hello = connection.hello;
-  if (hello.leader_address == connection.address) return connection.named_at;  // a balancer
-  const int64_t dial_ns = kStepMs * kNanosPerMilli + 3 * round_trip_ns_;
+  const bool is_new = !used_.leader.is_zero() && hello.leader != used_.leader;
   const size_t accepted = Count([&hello](const Connection& each) {
     return each.state >= State::kConnected &&
            (each.hello.node == hello.leader || each.address == hello.leader_address);
   });
-  if (accepted > 0) return connection.named_at + std::max(patience_ns_, dial_ns);
-  return connection.named_at + (is_direct_ ? dial_ns : 0);
+  int64_t wait_ns = 0;
+  if (hello.leader_address != connection.address && (accepted > 0 || is_direct_)) {
+    // A new leader is busy with the other clients. The old one may be stuck behind a proxy, so it
+    // gets only as long as the other nodes have needed.
+    const int64_t busy_ns = is_new ? leader_patience_ns_ : named_at_ - search_began_at_;
+    wait_ns = std::max(kStepMs * kNanosPerMilli + 3 * round_trip_ns_,
+                       accepted > 0 ? std::min(busy_ns, leader_patience_ns_) : 0);
+  }
+  return std::max(named_at_ + wait_ns, is_new ? LocalTime() : connection.relay_at);
 }
 
 void ConnectionPool::OnFailed(LocalTime now, const Connection& failed, bool is_refused) {
@@ -294,16 +301,17 @@ bool ConnectionPool::AwaitsNotice() const {
 }
 
 bool ConnectionPool::IsWantedAsSpare(LocalTime now, const Address& address) const {
+  const bool is_leaders = IsLeaders(address.name, address.node);
+  const NodeId node = is_leaders ? leader_.node : address.node;
   size_t spares = 0;
   for (const Connection& each : connections_) {
     const bool is_present = !each.has_answered() || (!each.is_outdated && now < OverdueAt(each));
-    const bool is_same = each.address == address.name ||
-                         (!address.node.is_zero() && each.hello.node == address.node);
+    const bool is_same = (!node.is_zero() && each.hello.node == node) ||
+                         (!each.has_answered() && each.address == address.name);
     if (is_present && is_same) return false;
     if (!each.is_outdated) ++spares;
   }
-  return IsLeaders(address.name, address.node) ||
-         (spares < budget_ && MayHaveSpare(address) && NeedsSpare(address.node));
+  return is_leaders || (spares < budget_ && MayHaveSpare(address) && NeedsSpare(node));
 }
 
 // A single endpoint is probably a balancer, through which a client cannot choose a node.

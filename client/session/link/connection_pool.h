@@ -117,8 +117,12 @@ class ConnectionPool {
   [[nodiscard]] ClusterId cluster_id() const { return cluster_id_; }
   void set_cluster_id(ClusterId cluster_id) { cluster_id_ = cluster_id; }
   void set_round_trip_ns(int64_t ns) { round_trip_ns_ = ns; }
-  // For this long, a leader that has accepted a connection is preferred to a relay.
-  void set_patience_ns(int64_t ns) { patience_ns_ = ns; }
+  // How long a search waits for a spare's first reply before it dials, and for a new leader that
+  // has accepted a connection before it takes a relay.
+  void set_patience(int64_t spare_ns, int64_t leader_ns) {
+    spare_patience_ns_ = spare_ns;
+    leader_patience_ns_ = leader_ns;
+  }
   // Returns the endpoint at which a search has last ended, or an empty string.
   [[nodiscard]] const std::string& found_endpoint() const { return found_endpoint_; }
 
@@ -130,9 +134,10 @@ class ConnectionPool {
     LocalTime since{};  // when it was dialled or polled
     LocalTime due{};    // when to poll it if it is idle, and otherwise when to close it
     LocalTime connected_at{};
-    LocalTime named_at{};      // since when the node has named `hello.leader`
+    LocalTime relay_at{};  // until when it must not relay to the leader that it has failed to reach
     bool is_short = false;     // the last dial that its address may have
     bool is_awaited = false;   // A second dial to its address would not help.
+    bool is_unheard = false;   // It is a spare, and has not answered in this search.
     bool is_parking = false;   // Its first hello asks for that.
     bool is_outdated = false;  // see Replace
 
@@ -205,7 +210,8 @@ class ConnectionPool {
   EndpointErrors& errors_;
   ClusterId cluster_id_;
   int64_t round_trip_ns_ = 0;
-  int64_t patience_ns_ = 0;
+  int64_t spare_patience_ns_ = 0;
+  int64_t leader_patience_ns_ = 0;
   size_t budget_;
 
   Mode mode_ = Mode::kStopped;
@@ -223,6 +229,8 @@ class ConnectionPool {
   bool has_settled_ = false;
 
   LocalTime search_began_at_;
+  NodeId named_leader_;  // by the last hello of this search that named one
+  LocalTime named_at_;
   LocalTime polls_start_at_;
   LocalTime paused_until_;  // see Failure::at_least_ms
   int64_t backoff_ms_ = 0;  // zero until the first failure since a node has served

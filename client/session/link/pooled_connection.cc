@@ -132,11 +132,14 @@ void ConnectionPool::Poll(LocalTime now, Connection& connection) {
 }
 
 LocalTime ConnectionPool::OverdueAt(const Connection& connection) const {
-  if (connection.state != State::kConnected && connection.state != State::kPolled) {
-    return kNeverLocal;
-  }
-  return AddMs(connection.since, kOverdueMs) +
-         (connection.state == State::kPolled ? 1 : 3) * round_trip_ns_;
+  const int64_t usual_ns = kOverdueMs * kNanosPerMilli;
+  if (connection.state == State::kConnected)
+    return connection.since + usual_ns + 3 * round_trip_ns_;
+  if (connection.state != State::kPolled) return kNeverLocal;
+  // A spare may be dead without a sign. A parked one has had its time, and its reply needs no leader.
+  const int64_t first_ns = connection.hello.is_parked ? kStepMs * kNanosPerMilli : usual_ns;
+  return connection.since + round_trip_ns_ +
+         (connection.is_unheard ? std::min(first_ns, spare_patience_ns_) : usual_ns);
 }
 
 std::optional<ConnectionPool::Found> ConnectionPool::OnBytes(LocalTime now, LinkId link,
@@ -192,9 +195,11 @@ std::optional<ConnectionPool::Found> ConnectionPool::OnHello(LocalTime now, Conn
   }
   // A node that cannot park has taken that hello for an ordinary one, although it lacks our name.
   const bool is_declined = std::exchange(connection.is_parking, false) && !hello.is_parked;
-  if (hello.leader != connection.hello.leader) connection.named_at = now;
+  if (!hello.leader.is_zero() && std::exchange(named_leader_, hello.leader) != hello.leader)
+    named_at_ = now;
   connection.hello = std::move(hello);
   connection.state = State::kIdle;
+  connection.is_unheard = false;
   if (!is_declined && IsUsable(now, connection)) return Take(now, connection);
 
   const NodeHello& said = connection.hello;
@@ -212,7 +217,8 @@ std::optional<ConnectionPool::Found> ConnectionPool::OnHello(LocalTime now, Conn
   if (!is_declined && (said.is_spare || (said.offers_poll && is_searching()))) {
     Keep(now, connection);
   } else {
-    Fail(now, connection, {}, Permanence::kTransient, /*is_refused=*/true);
+    const bool is_refused = is_declined || (!options_.has_standbys && !said.is_repeated);
+    Fail(now, connection, {}, Permanence::kTransient, is_refused);
   }
   if (is_searching() && names_other) OnLeaderNamed(now, leader);
   return std::nullopt;
@@ -276,8 +282,7 @@ void ConnectionPool::TakeBack(LocalTime now, Found used, bool has_served) {
   connection.hello = used_;
   connection.state = State::kIdle;
   connection.due = std::max(now, polls_start_at_);
-  connection.named_at = has_served ? now : AddMs(now, kStepMs + backoff_ms_);
-  if (has_served) connection.hello.leader = NodeId();
+  if (!has_served) connection.relay_at = AddMs(now, kStepMs + backoff_ms_);
   if (Address* const address = FindAddress(connection.address))
     address->dial_at = std::max(address->dial_at, AddMs(now, kStepMs));
 }

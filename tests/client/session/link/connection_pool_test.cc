@@ -218,10 +218,9 @@ TEST(ConnectionPool, AssumesNoMajorityWithoutTheMemberList) {
 
 TEST(ConnectionPool, ADirectClientWaitsForTheLeaderBeforeItTakesARelay) {
   const std::pair<Does, int64_t> rows[] = {
-      {Does::kLead, 100}, {Does::kAccept, 2'000}, {Does::kNothing, 250}, {Does::kRefuse, 250}};
+      {Does::kLead, 100}, {Does::kAccept, 250}, {Does::kNothing, 250}, {Does::kRefuse, 250}};
   for (const auto& [leader, found_after_ms] : rows) {
     PoolWorld world({"leader", "a"});
-    world.pool.set_patience_ns(2'000 * kNanosPerMilli);
     world.SetMembers({"a", "leader"});
     world.pool.Start(world.now);
     ASSERT_TRUE(world.Run(5, All(Does::kLead)));
@@ -234,6 +233,20 @@ TEST(ConnectionPool, ADirectClientWaitsForTheLeaderBeforeItTakesARelay) {
     EXPECT_EQ(world.found->address, leader == Does::kLead ? "leader" : "a");
     EXPECT_EQ(world.CountOf("a"), 1);
   }
+}
+
+TEST(ConnectionPool, ANewDialDoesNotProlongTheWaitForTheLeader) {
+  PoolWorld world({"a", "leader"});
+  world.pool.set_patience(0, 2'000 * kNanosPerMilli);
+  world.leader = 3;
+  world.pool.Start(world.now);
+  ASSERT_TRUE(world.Run(5, All(Does::kLead)));
+  world.leader = 2;
+  world.polled = Does::kRelay;
+  world.pool.Search(world.now, {});
+  EXPECT_TRUE(
+      world.Run(2'300, ByAddress({{"a", {Does::kRelay, 1, 1}}, {"leader", {Does::kAccept}}})));
+  EXPECT_GT(world.CountOf("a"), 2);
 }
 
 TEST(ConnectionPool, ARelayThatHasFailedLetsTheOtherAddressesHaveATurn) {

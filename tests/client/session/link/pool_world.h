@@ -58,7 +58,7 @@ class PoolWorld {
     std::vector<ConnectionPool::Member> members;
     members.reserve(addresses.size());
     for (const std::string& each : addresses) members.push_back({NodeId{members.size() + 1}, each});
-    pool.OnMembers(now, members, {});
+    pool.OnMembers(now, members, {NodeId{leader}, ""});
   }
   // Returns true as soon as a node is found.
   bool Run(int64_t ms, const Network& network) {

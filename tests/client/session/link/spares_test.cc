@@ -29,7 +29,7 @@ class Spares : public PoolWorld {
     polled = Does::kRelay;
     Elect("a");
     if (!setup.has_standbys) pool.set_budget(setup.budget);
-    pool.set_patience_ns(2'000 * kNanosPerMilli);
+    pool.set_patience(1'000 * kNanosPerMilli, 2'000 * kNanosPerMilli);
     pool.Start(now);
     EXPECT_TRUE(Pass(5));
     SetMembers({"a", "b", "c"});
@@ -207,6 +207,65 @@ TEST(PoolSpares, ThatAreSilentDelayTheDialsByASecondAndStayOpen) {
   EXPECT_EQ(world.open.size(), 2u);
 }
 
+TEST(PoolSpares, ThatAreDeadDelayASessionWithAShortTtlLess) {
+  Spares world({});
+  world.pool.set_patience(200 * kNanosPerMilli, 400 * kNanosPerMilli);
+  world.Prepare();
+  world.polled = Does::kNothing;
+  world.pool.Search(world.now, {});
+  EXPECT_TRUE(world.Pass(230));
+}
+
+TEST(PoolSpares, ThatHaveAnsweredHaveTimeToAwaitALeader) {
+  Spares world({});
+  world.pool.set_patience(200 * kNanosPerMilli, 400 * kNanosPerMilli);
+  world.Prepare();
+  world.polled = Does::kLackLeader;
+  world.faulty = {
+      {"a", {Does::kRefuse}}, {"b", {Does::kLackLeader, 1, 2}}, {"c", {Does::kLackLeader, 1, 3}}};
+  world.pool.Search(world.now, {});
+  world.Pass(9'000);
+  EXPECT_LE(world.CountOf("b") + world.CountOf("c"), 2);
+}
+
+TEST(PoolSpares, WaitLongForANewLeaderOrAfterASilenceButNotForAStuckProxy) {
+  struct Row {
+    const char* leader;
+    int64_t silence_ms, relayed_after_ms;
+  };
+  for (const Row& row : {Row{"a", 0, 250}, Row{"a", 1'500, 1'500}, Row{"c", 0, 2'000}}) {
+    Spares world({});
+    world.Prepare();
+    world.faulty = {{"a", {Does::kAccept}}, {"b", {Does::kAccept}}, {"c", {Does::kAccept}}};
+    world.Elect(row.leader);
+    world.polled = Does::kNothing;
+    world.pool.Search(world.now, {});
+    world.Pass(row.silence_ms + 25);
+    const auto pass_while_b_answers = [&world](int64_t ms) {
+      for (; ms > 0; ms -= 50) {
+        world.Let("b", Does::kRelay);
+        if (world.Pass(50)) return true;
+      }
+      return false;
+    };
+    EXPECT_FALSE(pass_while_b_answers(row.relayed_after_ms)) << row.relayed_after_ms;
+    EXPECT_TRUE(pass_while_b_answers(150)) << row.relayed_after_ms;
+  }
+}
+
+TEST(PoolSpares, DoNotHideALeaderThatAdvertisesTheBalancer) {
+  Spares world({.endpoints = {"balancer-a"}});
+  world.leader = 3;
+  world.leader_address = "balancer-a";
+  std::vector<ConnectionPool::Member> members;
+  for (uint64_t id = 1; id <= 3; ++id) members.push_back({NodeId{id}, "balancer-a"});
+  world.pool.OnMembers(world.now, members, members.back());
+  world.faulty = {{"balancer-a", {Does::kRelay, 1, 2}}};
+  EXPECT_FALSE(world.Pass(3'000));
+  world.faulty = {{"balancer-a", {Does::kLead, 1, 3}}};
+  EXPECT_TRUE(world.Pass(5'000));
+}
+
 TEST(PoolSpares, EndARelayOnceTheLeadersOneAnswers) {
   Spares world({});
   world.Prepare();
@@ -243,6 +302,19 @@ TEST(PoolStandbys, ThatHaveAnnouncedALeaderAreUsedAtOnce) {
   EXPECT_FALSE(world.pool.AwaitsNotice());
   world.pool.Search(world.now, {.notice_wait_ns = 2'000 * kNanosPerMilli});
   EXPECT_TRUE(world.Pass(25));
+}
+
+TEST(PoolStandbys, ThatASearchHasWokenAtAnOlderNodeAreParkedAgainSoon) {
+  Spares world({.endpoints = {"a", "b", "c"}, .has_standbys = true, .counts_spares = false});
+  world.Prepare();
+  world.polled = Does::kNothing;
+  world.pool.Search(world.now, {});
+  world.Pass(30);
+  world.pool.Settle(world.now);
+  for (const char* node : {"b", "c"}) world.Let(node, Does::kRelay);
+  world.Pass(10'100);
+  EXPECT_EQ(world.open.size(), 2u);
+  for (const auto& [link, dial] : world.open) EXPECT_TRUE(dial.is_parked);
 }
 
 TEST(PoolStandbys, AreClosedAtANodeThatCannotPark) {
