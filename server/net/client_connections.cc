@@ -113,6 +113,16 @@ void ClientConnections::Displace(uint64_t id) {
   connection->Close();  // It must not linger.
 }
 
+// A crowd has dialled again meanwhile. Clients that have kept their connections give those dials up as
+// soon as they get a reply, and the handshakes would only delay that and the heartbeats. But if many
+// have closed their connections, as older clients do, they need their handshakes at once.
+void ClientConnections::OnPause() {
+  constexpr size_t kCrowdMin = 100;
+  if (handshakes_ == nullptr || size() < kCrowdMin) return;
+  handshakes_->HoldNewClients(std::chrono::milliseconds(500));
+  closes_to_end_hold_ = size() / 20;
+}
+
 void ClientConnections::MakeRoom() {
   while (!spares_.empty() && *open_sockets_ + spares_.size() >= limits_.displacing_from()) {
     Displace(*spares_.begin());
@@ -195,6 +205,7 @@ void ClientConnections::OnConnectionGarbage(FrameConnection& connection,
 
 void ClientConnections::OnConnectionClosed(FrameConnection& connection) {
   const ConnectionId id(connection.id());
+  if (closes_to_end_hold_ > 0 && --closes_to_end_hold_ == 0) handshakes_->HoldNewClients({});
   Forget(connection.id());
   node_->OnClientClosed(id);
   on_input_();

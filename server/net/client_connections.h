@@ -72,6 +72,8 @@ class ClientConnections final : public FrameConnectionHandler {
   // Delivers the input of paused connections, as far as the node admits it in this iteration.
   void ResumePaused();
   void Carry(const node::ClientOutput& output);
+  // Records that the process has not run for a second or more.
+  void OnPause();
   // Closes spares until another socket may be opened.
   void MakeRoom();
   void CloseAll();
@@ -110,6 +112,7 @@ class ClientConnections final : public FrameConnectionHandler {
   absl::flat_hash_map<uint64_t, std::shared_ptr<FrameConnection>> connections_;
   absl::btree_set<uint64_t> provisional_;
   absl::btree_set<uint64_t> spares_;
+  size_t closes_to_end_hold_ = 0;  // see OnPause
   // Sockets open in all, lingering ones included.
   std::shared_ptr<size_t> open_sockets_ = std::make_shared<size_t>(0);
 };

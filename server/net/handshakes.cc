@@ -152,8 +152,20 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
         End(SecuredSocket{std::move(socket_), nullptr, std::move(received_)});
         return;
       }
+      EndWaiting();
+      WatchForEnd();
+      return ComputeUnlessHeld();
     }
     Compute();
+  }
+
+  void ComputeUnlessHeld() {
+    if (rules_.wants_node || std::chrono::steady_clock::now() >= owner_->held_until_)
+      return Compute();
+    timer_.expires_after(std::chrono::milliseconds(50));
+    timer_.async_wait([self = shared_from_this()](const error_code& error) {
+      if (!error && self->owner_ != nullptr) self->ComputeUnlessHeld();
+    });
   }
 
   // Ends the handshake if the client disconnects while it waits for a worker. Without this check, a
@@ -174,7 +186,6 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
 
   void Compute() {
     EndWaiting();
-    if (!is_begun()) WatchForEnd();
     if (address_.empty()) address_ = RemoteAddressOf(socket_);
     rank_ = {is_begun() || rules_.wants_node, id_};
     owner_->workers_.Add(rank_, [self = shared_from_this(), codec = std::move(codec_),

@@ -70,6 +70,11 @@ class Handshakes {
               std::function<void(SecuredSocket)> on_admitted);
   // Starts an outbound handshake, and returns its id.
   uint64_t Connect(boost::asio::ip::tcp::socket socket, tls::TlsRules rules, OnDone on_done);
+  // Begins no handshake with a new client during this time, which a later call may shorten. If the
+  // client leaves meanwhile, it has cost nothing.
+  void HoldNewClients(std::chrono::milliseconds time) {
+    held_until_ = std::chrono::steady_clock::now() + time;
+  }
   // Closes the socket of a handshake without a callback. Does nothing if the handshake has ended.
   void Cancel(uint64_t id);
   // Closes all sockets. No callback runs afterwards.
@@ -107,6 +112,7 @@ class Handshakes {
   std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);  // null after CloseAll
   uint64_t last_id_ = 0;
   std::map<uint64_t, std::shared_ptr<Attempt>> attempts_;  // oldest first
+  std::chrono::steady_clock::time_point held_until_;
   std::chrono::steady_clock::time_point silent_until_;
   uint64_t untold_failures_ = 0;
   Counts counts_;

@@ -133,6 +133,7 @@ void NodeRunner::Start(std::unique_ptr<node::Node> node, storage::FileSystem* fi
   if (identity_ != nullptr) StartTls();
   client_listener_.Start([this](asio::ip::tcp::socket socket) {
     ++accepted_;
+    NoticePause(Now());
     clients_->Accept(std::move(socket));
   });
   peer_listener_.AwaitFirstBytes();
@@ -227,6 +228,7 @@ void NodeRunner::BeginTurn() {
   is_turn_scheduled_ = true;
   const LocalTime now = Now();
   turn_times_.Begin(now);
+  NoticePause(now);
   if (now - measured_at_ > kMetricsAgeMs * kNanosPerMilli) {
     measured_at_ = now;
     RefreshMetrics();
@@ -352,6 +354,12 @@ void NodeRunner::SendOwed(size_t sends_max) {
   });
 }
 
+void NodeRunner::NoticePause(LocalTime now) {
+  constexpr int64_t kPauseNs = 1'000 * kNanosPerMilli;
+  if (timer_at_ <= now - kPauseNs && std::exchange(missed_timer_at_, timer_at_) != timer_at_)
+    clients_->OnPause();
+}
+
 void NodeRunner::ArmTimer(LocalTime wakeup) {
   if (wakeup <= turn_at_) return;  // a turn follows at once
   // A timer that is due earlier stays: its turn finds out that nothing is due. Moving it at each
@@ -362,6 +370,7 @@ void NodeRunner::ArmTimer(LocalTime wakeup) {
   timer_.expires_after(std::chrono::nanoseconds(std::max<int64_t>(wakeup - Now(), 0)));
   timer_.async_wait([this](boost::system::error_code error) {
     if (error) return;  // moved to an earlier time
+    NoticePause(Now());
     timer_at_ = kNeverLocal;
     ScheduleTurn();
   });

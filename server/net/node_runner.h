@@ -140,6 +140,8 @@ class NodeRunner {
   void SendToClient(const node::ClientOutput& output);
   // Sends to clients what waits for them, the oldest first: at most so many, the rest by and by.
   void SendOwed(size_t sends_max);
+  // Call this before the first work after the process may have been stopped.
+  void NoticePause(LocalTime now);
   void ArmTimer(LocalTime wakeup);
   void RefreshMetrics();
   void RefreshProblems();
@@ -168,6 +170,7 @@ class NodeRunner {
   boost::asio::steady_timer timer_;
   boost::asio::steady_timer stop_timer_;  // the bound on the hand-over, then the lingering
   LocalTime timer_at_ = kNeverLocal;      // when timer_ is due; never: not armed
+  LocalTime missed_timer_at_;             // the timer that has revealed the last pause
   std::vector<char> read_buffer_;
 
   // From Start on, in order of dependency.

@@ -115,6 +115,29 @@ TEST_F(HandshakesTest, ACancelledDialFreesItsPlaceAtOnce) {
   EXPECT_EQ(handshakes_->counts().failed, 0u);
 }
 
+TEST_F(HandshakesTest, AHeldClientIsServedAfterwardsOrLeavesUnanswered) {
+  using std::chrono::milliseconds;
+  OpenWithCertificates({});
+  tcp::acceptor acceptor(io_, {boost::asio::ip::address_v4::loopback(), 0});
+  const auto greet = [&] {
+    tcp::socket client(io_);
+    client.connect(acceptor.local_endpoint());
+    client.write_some(
+        boost::asio::buffer(tls::TlsCodec::Connect(identity_->context(), {})->TakeOutput()));
+    handshakes_->Accept(acceptor.accept(), {}, [](const SecuredSocket&) {});
+    return client;
+  };
+  handshakes_->HoldNewClients(std::chrono::hours(1));
+  tcp::socket leaving = greet();
+  io_.run_for(milliseconds(100));
+  EXPECT_EQ(leaving.available(), 0u);
+  handshakes_->HoldNewClients(milliseconds(50));
+  const tcp::socket staying = greet();
+  while (staying.available() == 0) io_.run_for(milliseconds(10));
+  leaving.close();
+  while (handshakes_->in_progress() > 1) io_.run_one();
+}
+
 TEST_F(HandshakesTest, TimeInTheQueueDoesNotCount) {
   using std::chrono::milliseconds;
   Open({.timeout = milliseconds(0), .dial_timeout = milliseconds(0), .threads = 0});
