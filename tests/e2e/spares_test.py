@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import signal
 import socket
 import time
 
@@ -46,6 +47,28 @@ class SparesTest(SparesTestCase):
         self.wait_for(self.spares, [0, 0])
 
     # Handshakes
+
+    def test_after_a_pause_new_clients_wait_unless_a_crowd_has_closed_its_connections(self):
+        node, context = self.followers[0], self.hosts.tls("app")
+
+        def first_reply_after_a_pause(closed):
+            crowd = [RawConnection(self.dial(node), context) for _ in range(120)]
+            self.hosts.nodes[node].send_signal(signal.SIGSTOP)
+            time.sleep(3.5)
+            for connection in crowd[:closed]:
+                connection.close()
+            newcomer = self.dial(node)
+            began = time.monotonic()
+            self.hosts.nodes[node].send_signal(signal.SIGCONT)
+            crowd.append(RawConnection(newcomer, context))
+            took = time.monotonic() - began
+            for connection in crowd:
+                connection.close()
+            self.wait_for(lambda: self.hosts.metric(node, "client_connections") < 5)
+            return took
+
+        self.assertGreaterEqual(first_reply_after_a_pause(closed=0), 0.5)
+        self.assert_at_best(lambda: first_reply_after_a_pause(closed=20), 0.49)
 
     def test_a_short_command_makes_one_handshake_for_each_endpoint(self):
         def count(endpoints):
