@@ -79,8 +79,8 @@ struct ClientOptions {
   TlsOptions tls{};  // the default is plain TCP
   // If set, nodes log each request and reply of this client with this id. At most 64 bytes.
   std::string trace_id{};
-  // Each session keeps an idle connection to every other endpoint, so that a failover needs no TLS
-  // handshake. Each follower then has as many connections as the leader.
+  // Each session keeps an idle connection to every other node, so that a failover needs no TLS
+  // handshake. Without this option, a process with TLS keeps up to 64 such connections.
   bool standby_connections = false;
   // Suppresses the warnings about lost locks, long waits and failed calls of try_lock().
   bool quiet = false;
