@@ -225,7 +225,8 @@ class Driver:
             while self._revoked and self._revoked[0][0] <= now:
                 if not (hold := self._revoked.popleft()[1]).block:  # The application may never release it.
                     machine.submit(Release(hold), now)
-            wake_at = machine.step(now)
+            review_at = network.spares.review(now)
+            wake_at = min(machine.step(now), review_at)
             network.execute(now)
             if self._report(now):
                 wake_at = now

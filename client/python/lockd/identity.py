@@ -21,6 +21,7 @@ class Credentials(NamedTuple):
     authority: Version
     certificate: Version
     token: Version
+    is_quiet: bool  # It was dialed as a spare, so its failures are not logged.
 
 
 class Identity:
@@ -32,6 +33,7 @@ class Identity:
 
     def __init__(self, tls: ssl.SSLContext | None, token_file: File | None) -> None:
         self.warnings: list[str] = []
+        self.has_tls = tls is not None
         self._model = tls
         files = getattr(tls, "lockd_files", None)
         self._files = files if isinstance(files, TlsFiles) else None
@@ -47,11 +49,17 @@ class Identity:
         self._token = _token_versions(token_file)
         self._principal = self._token if token_file else self._certificate
 
-    def choose(self, endpoint: Endpoint, now: float) -> Credentials:
-        self._authority.reload(lambda version: self._context(version, Version(())), now, self.warnings)
-        self._certificate.reload(lambda version: self._context(self._authority.newest, version), now, self.warnings)
-        self._token.reload(lambda version: None, now, self.warnings)
-        return Credentials(endpoint, *(each.choose(endpoint, now) for each in (self._authority, self._certificate, self._token)))
+    def choose(self, endpoint: Endpoint, now: float, is_quiet: bool = False) -> Credentials:
+        self.reload(now, None if is_quiet else self.warnings)
+        authority, certificate, token = (each.choose(endpoint, now) for each in (self._authority, self._certificate, self._token))
+        return Credentials(endpoint, authority, certificate, token, is_quiet)
+
+    def reload(self, now: float, warnings: list[str] | None) -> tuple[Version, Version, Version]:
+        """Reads the files again, and returns the newest versions."""
+        self._authority.reload(lambda version: self._context(version, Version(())), now, warnings)
+        self._certificate.reload(lambda version: self._context(self._authority.newest, version), now, warnings)
+        self._token.reload(lambda version: None, now, warnings)
+        return self._authority.newest, self._certificate.newest, self._token.newest
 
     def context(self, used: Credentials) -> ssl.SSLContext | None:
         """Returns None for plain TCP. Raises OSError or ValueError if an earlier certificate cannot be loaded again."""
@@ -64,11 +72,11 @@ class Identity:
 
     def on_node_untrusted(self, used: Credentials, why: str, now: float) -> bool:
         """Returns whether another CA file is worth trying at this node."""
-        return self._authority.on_refused(used.authority, used.endpoint, why, now, self.warnings)
+        return self._authority.on_refused(used.authority, used.endpoint, why, now, None if used.is_quiet else self.warnings)
 
     def on_certificate_refused(self, used: Credentials, why: str, now: float) -> bool:
         """Returns whether another certificate is worth trying at this node. An empty `why` is not reported."""
-        return self._certificate.on_refused(used.certificate, used.endpoint, why, now, self.warnings)
+        return self._certificate.on_refused(used.certificate, used.endpoint, why, now, None if used.is_quiet else self.warnings)
 
     def on_denied(self, used: Credentials, why: str, now: float) -> None:
         self._principal.on_refused(self._principal_of(used), used.endpoint, why, now, self.warnings)

@@ -1,4 +1,5 @@
 """The sockets of a client. Executes the core's dial, send and close outputs, and feeds the results back."""
+import errno
 import os
 import select
 import selectors
@@ -8,9 +9,11 @@ import threading
 from collections import deque
 
 from .addresses import Addresses
+from .core.connection_pool import Mode
 from .core.machine import Machine
 from .endpoints import Endpoint
 from .identity import Identity
+from .spares import Spares
 from .transport import Transport, explain, is_plain_node, is_wrong_host
 
 _CONNECT_TIMEOUT = 2.0  # seconds for each address of a node
@@ -26,6 +29,7 @@ class Network:
         # For each dialed host, the hosts that its certificate may cover. A handshake can check only the first.
         self._tls_hosts = {host: deque(_spellings(host)) for host in self._configured_hosts}
         self._transports: dict[int, Transport] = {}
+        self.spares = Spares(machine, identity, self._transports)
         self._dialed: deque[tuple[int, socket.socket | OSError]] = deque()
         self._is_closed = False
         # Unlike epoll, these selectors need no descriptor, which a forked process would share. Windows and eventlet
@@ -101,6 +105,7 @@ class Network:
 
     def close(self) -> None:
         self._is_closed = True
+        self.spares.budget.give_back()
         for link_id in list(self._transports):
             self._close(link_id)
         self._discard_dialed()
@@ -134,7 +139,7 @@ class Network:
 
     def _dial(self, link_id: int, endpoint: Endpoint, now: float) -> None:
         """Connects in a short-lived thread, because a name lookup can block."""
-        used = self._identity.choose(endpoint, now)
+        used = self._identity.choose(endpoint, now, is_quiet=self._machine.pool.mode is Mode.SETTLED)
         try:
             context = self._identity.context(used)
         except (OSError, ValueError) as error:
@@ -171,10 +176,14 @@ class Network:
 
     def _on_dialed(self, link_id: int, result: socket.socket | OSError, now: float) -> None:
         if isinstance(result, OSError):
+            if result.errno in (errno.EMFILE, errno.ENFILE):
+                self.spares.budget.on_descriptor(-1, now)
             self._fail(link_id, result, now)
         elif link_id not in self._transports:
             result.close()
         else:
+            self.spares.budget.on_descriptor(result.fileno(), now)
+            self._machine.connected(link_id, now)
             try:
                 self._transports[link_id].attach(result)
             except OSError as error:

@@ -1,4 +1,5 @@
 """A non-blocking TCP connection, with optional TLS."""
+import contextlib
 import socket
 import ssl
 
@@ -32,6 +33,15 @@ def is_wrong_host(error: OSError) -> bool:
     return isinstance(error, ssl.SSLCertVerificationError) and error.verify_code in _HOST_MISMATCHES
 
 
+def _probe_while_idle(connection: socket.socket) -> None:
+    """A spare sends nothing, so only TCP keep-alive notices that the node's host has rebooted."""
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    # macOS has another name for the first option. Some systems have none of them, or refuse them.
+    for name, value in ("TCP_KEEPIDLE", 20), ("TCP_KEEPALIVE", 20), ("TCP_KEEPINTVL", 5), ("TCP_KEEPCNT", 3):
+        with contextlib.suppress(AttributeError, OSError):
+            connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+
+
 class Transport:
     """Buffers outgoing bytes until the socket accepts them. Methods raise OSError if the connection has failed.
 
@@ -47,6 +57,7 @@ class Transport:
         self._tls: ssl.SSLObject | None = None
         self.is_secured = False  # This side has verified the node, which may still refuse the client's certificate.
         self.has_plaintext = False
+        self.versions_tried = credentials.authority, credentials.certificate, credentials.token  # for it or its replacement
         self._tls_in, self._tls_out = ssl.MemoryBIO(), ssl.MemoryBIO()
 
     def attach(self, connected: "socket.socket") -> None:
@@ -54,6 +65,7 @@ class Transport:
         connected.setblocking(False)
         connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self._context:
+            _probe_while_idle(connected)
             try:
                 self._tls = self._context.wrap_bio(self._tls_in, self._tls_out, server_hostname=self.host)
             except ValueError as error:

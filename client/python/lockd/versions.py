@@ -32,8 +32,11 @@ class Versions:
         self._rejected: tuple[Content, str] = (), ""  # the last content that could not be loaded, and why
         self._retry_at = -NEVER
 
-    def reload(self, validate: Callable[[Version], object], now: float, warnings: list[str]) -> None:
-        """Loads the files if they have changed. `validate` raises OSError or ValueError if they are unusable."""
+    def reload(self, validate: Callable[[Version], object], now: float, warnings: list[str] | None) -> None:
+        """Loads the files if they have changed. `validate` raises OSError or ValueError if they are unusable.
+
+        Here and below, `warnings` is None for a spare, which logs nothing.
+        """
         if self._read is None:
             return
         content: Content = ()
@@ -49,6 +52,8 @@ class Versions:
                 self.newest = version
             self._rejected, self._retry_at = ((), ""), -NEVER
         except (OSError, ValueError) as error:
+            if warnings is None:
+                return
             if self._rejected != (content, str(error)):
                 warnings.append(f"cannot reload the {self._kind} {self._path}, so the previous one stays in use: {error}")
             self._rejected, self._retry_at = (content, str(error)), now + _LOAD_RETRY_SECONDS
@@ -60,10 +65,10 @@ class Versions:
             version.refused_at = {node: at for node, at in version.refused_at.items() if now - at < REFUSAL_SECONDS}
         return min(candidates, key=lambda each: (each.refused_at.get(endpoint, -NEVER), bool(each.refused_at)))
 
-    def on_refused(self, used: Version, endpoint: Endpoint, why: str, now: float, warnings: list[str]) -> bool:
+    def on_refused(self, used: Version, endpoint: Endpoint, why: str, now: float, warnings: list[str] | None) -> bool:
         """Returns whether another version is worth trying at this node. An empty `why` is a guess, and is not reported."""
         used.refused_at[endpoint] = now
-        if why and self.is_unproven(used) and not used.is_refusal_reported:
+        if why and warnings is not None and self.is_unproven(used) and not used.is_refusal_reported:
             used.is_refusal_reported = True
             warnings.append(f"the new {self._kind} {self._path} does not work, so the client falls back to the previous "
                             f"one: {endpoint}: {why}")

@@ -1,6 +1,8 @@
 # The client in Python, as /usr/bin/python3 runs it from the sources.
 lockd_python_test(lease unit)
 lockd_python_test(core unit)
+lockd_python_test(connection_pool unit)
+lockd_python_test(spares unit)
 lockd_python_test(client unit-extra)
 lockd_python_test(package unit $<TARGET_FILE:protobuf::protoc>)
 lockd_python_test(api e2e)

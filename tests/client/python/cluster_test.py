@@ -92,9 +92,9 @@ class ClusterTest(unittest.TestCase):
         self.enterContext(mock.patch.object(Addresses, "connect", connect))
         for endpoints, is_accepted in (("localhost", True), ("other.test", False), ("localhost,leader.test", False)):
             with lockd.Client(endpoints, tls=cluster.tls("shop"), timeout=TIMEOUT if is_accepted else 0.5) as client:
-                finder = client._driver._machine._finder
-                finder.cluster_id = int(json.loads(cluster.ask("status", "--json"))[0]["cluster_id"])
-                finder.on_members([pb.MemberRecord(client_address=b"leader.test")])
+                pool = client._driver._machine.pool
+                pool.probe.cluster_id = int(json.loads(cluster.ask("status", "--json"))[0]["cluster_id"])
+                pool.book.set_members([pb.MemberRecord(client_address=b"leader.test")], 0)
                 if is_accepted:
                     self.assertEqual(client.get("a").status, "free")
                 else:

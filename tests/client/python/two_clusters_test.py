@@ -11,7 +11,7 @@ from nodes import TIMEOUT, Cluster, eventually, free_address
 
 class TwoClustersTest(unittest.TestCase):
     def test_follows_a_restore_to_fewer_nodes_and_restarts_its_watch(self) -> None:
-        self.enterContext(mock.patch("lockd.core.finder._FOLLOW_AFTER", 2))
+        self.enterContext(mock.patch("lockd.core.timers.FOLLOW_AFTER", 2))
         cluster = Cluster(self, 1, "--segment-bytes=1MiB")
         cluster.ask("snapshot", "save", "backup")
         client = self.enterContext(lockd.Client([*cluster.endpoints, free_address(self)], ttl=3600, timeout=TIMEOUT))
@@ -26,7 +26,7 @@ class TwoClustersTest(unittest.TestCase):
         self.assertIn("following a new cluster", str(logs.output))
 
     def test_refuses_endpoints_of_two_clusters(self) -> None:
-        self.enterContext(mock.patch("lockd.core.finder._PROBE_GRACE", TIMEOUT))  # for a loaded machine
+        self.enterContext(mock.patch("lockd.core.timers.STRAGGLER_TIMEOUT", TIMEOUT))  # for a loaded machine
         clusters = [Cluster(self, 1, "--segment-bytes=1MiB"), Cluster(self, 1, "--segment-bytes=1MiB")]
         a, b = (cluster.endpoints[0] for cluster in clusters)
         for endpoints in (f"{a},{b}", f"{b},{a}"):
@@ -47,7 +47,7 @@ class TwoClustersTest(unittest.TestCase):
         silent, node = FakeNode(lambda opcode, request: SILENT), FakeNode()
         self.addCleanup(silent.close)
         self.addCleanup(node.close)
-        self.enterContext(mock.patch("lockd.core.finder._DIAL_TIMEOUT", 10 * TIMEOUT))
+        self.enterContext(mock.patch("lockd.core.timers.DIAL_TIMEOUT", 10 * TIMEOUT))
         with lockd.Client([silent.endpoint, free_address(self), node.endpoint], ttl=3600) as client:
             for _ in range(2):
                 client.lock("a", wait=0).release()

@@ -1,10 +1,11 @@
 """The protocol state of one connection to a node."""
+import enum
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from .. import lock_pb2 as pb
-from ..endpoints import Endpoint
-from . import wire
+from . import timers, wire
+from .address_book import Address
 from .operations import NEVER, Outputs
 
 LONG_POLL = 0.75  # seconds for which a node may hold back the reply to a watch request
@@ -26,19 +27,27 @@ class LinkIdentity(NamedTuple):
     has_fallback: bool = False  # There is another version of that credential.
 
 
+class State(enum.Enum):
+    """Of a link in the pool."""
+    DIALING = enum.auto()
+    CONNECTED = enum.auto()
+    ANSWERED = enum.auto()  # The pool has yet to look at the hello.
+    SPARE = enum.auto()
+    POLLED = enum.auto()
+
+
 class Link:
     """Matches replies to requests, and tracks since when the node has owed a reply."""
 
-    def __init__(self, link_id: int, endpoint: Endpoint, relay_feature: int, now: float, outputs: Outputs) -> None:
-        self.id, self.endpoint = link_id, endpoint
+    def __init__(self, link_id: int, address: Address, relay_feature: int, now: float, outputs: Outputs) -> None:
+        self.id, self.address, self.endpoint = link_id, address, address.endpoint
         self.relay_feature = relay_feature  # the bit with which the hello asks for a relay
         self.is_simple = relay_feature == wire.FEATURE_SIMPLE  # the relay of nodes up to 0.3.0, which has no pushes
         self.is_relay = False  # The node forwards requests to the leader.
         self.dialed_at = self.heard_at = now
-        self.slot, self.ends_at = "", NEVER  # while the finder waits for the hello
-        self.is_awaited = False  # The node has begun to answer, and a second dial to its address would not help.
-        self.hello: Any = None
-        self.kept_node = 0  # the node's id, if a search has kept the connection to poll it
+        self.hello: Any = None  # the last one
+        self.node = 0  # before the hello, the expected one or zero
+        self.is_reused = False  # It has waited in the pool, so its credentials may be outdated.
         self.identity = LinkIdentity()
         self.is_accepted = False
         self.round_trip = 0.0  # an upper estimate, from the times that the hello and Status took
@@ -51,12 +60,49 @@ class Link:
         self._prompt_count = 0  # pending requests that the node should answer at once
         self._sent_at = now  # when the node began to owe a reply: any reply, or later a prompt one
 
+        # Only the pool uses the rest.
+        self.state = State.DIALING
+        self.since = now  # when it was dialed or polled
+        self.due_at = NEVER  # when to poll it if it is a spare, and otherwise when to close it
+        self.overdue_at = NEVER  # From then on, it counts as absent.
+        self.relay_at = -NEVER  # until when it must not relay to the leader that it has failed to reach
+        self.is_short = False  # the last dial that its address may have
+        self.is_awaited = False  # A second dial to its address would not help.
+        self.is_unheard = False  # It is a spare, and has not answered in this search.
+        self.is_outdated = False  # A connection with newer credentials should replace it.
+
+    def renewed(self, now: float) -> "Link":
+        """Returns a spare for the same connection, without the pending requests."""
+        link = Link(self.id, self.address, self.relay_feature, now, self._outputs)
+        link.identity, link.decoder, link.round_trip = self.identity, self.decoder, self.round_trip
+        link.hello, link.node, link.state, link.due_at = self.hello, self.node, State.SPARE, now
+        return link
+
+    def offers(self, feature: int) -> bool:
+        return bool(self.hello.features & feature)
+
     def greet(self, identity: LinkIdentity, cluster_id: int) -> None:
         self.identity = identity
-        features = wire.FEATURE_MARKS | wire.FEATURE_DENIALS | self.relay_feature | (0 if self.is_simple else wire.FEATURE_POLL)
+        features = wire.FEATURE_MARKS | wire.FEATURE_DENIALS | self.relay_feature
+        features |= 0 if self.is_simple else wire.FEATURE_POLL | wire.FEATURE_SPARE
         hello = pb.ClientHello(magic=wire.MAGIC, version_min=1, version_max=1, features=features, cluster_id=cluster_id,
                                client_name=b"python3-lockd", token=identity.access_token)
         self._outputs.send.append((self.id, wire.frame(wire.HELLO, 0, hello.SerializeToString())))
+
+    def poll(self, patience: float, now: float) -> None:
+        self.state, self.since, self.overdue_at = State.POLLED, now, now + patience
+        self.due_at = now + timers.POLL_TIMEOUT + self.round_trip
+        self._outputs.send.append((self.id, wire.frame(wire.HELLO, 0, b"")))
+
+    def on_hello(self, hello: Any, now: float) -> None:
+        self.is_reused = self.hello is not None
+        if not self.is_reused:
+            self.address.node = hello.node_id
+            self.round_trip = min((now - self.dialed_at) / 2, timers.ROUND_TRIP_MAX)
+        self.hello, self.node = hello, hello.node_id
+        self.is_relay = self.is_simple or hello.leader.node_id != hello.node_id
+        self.state, self.due_at, self.overdue_at, self.is_unheard = State.ANSWERED, NEVER, NEVER, False
+        self.on_heard(now)
 
     def has_room(self) -> bool:
         """Returns whether a request can be sent without taking the room that releases and renewals need."""

@@ -9,18 +9,19 @@ from typing import Any
 from .. import lock_pb2 as pb
 from ..errors import LockdError, LockLost, OtherCluster, Unavailable
 from . import wire
-from .finder import LeaderFinder
+from .address_book import DialFailure
+from .connection_pool import ConnectionPool, Mode
 from .link import LONG_POLL, Link, LinkIdentity
 from .locks import busy, not_granted, refusal
 from .operations import NEVER, Acquire, Call, Config, Drain, Failure, Operation, Outputs, Release, SetValue
 from .session import Session
+from .timers import MEMBERS_AGE
 
 _WARN_AFTER = 10.0  # seconds of a wait without a cluster
 _REPLY_SLACK = 0.5  # seconds after the end of a wait in which the cluster's own verdict can still arrive
 _DRAIN_TIMEOUT = 5.0
 _REOPEN_PAUSE = 0.05
 _SLOWDOWN_MAX = 8
-_MEMBERS_AGE_MAX = 60.0
 _LEADER_ERRORS = {pb.ERROR_CODE_NOT_LEADER, pb.ERROR_CODE_UNAVAILABLE}
 # After any other error, the client reconnects and repeats its requests.
 _REQUEST_ERRORS = {pb.ERROR_CODE_INVALID_ARGUMENT, pb.ERROR_CODE_PERMISSION_DENIED, pb.ERROR_CODE_RESOURCE_EXHAUSTED,
@@ -41,7 +42,7 @@ class Machine:
         self.outputs = Outputs()
         self._config, self._secret = config, secret
         self._numbers = itertools.count()
-        self._finder = LeaderFinder(config, Random(self._draw()), self.outputs)
+        self.pool = ConnectionPool(config, Random(self._draw()), self.outputs)
         self._link: Link | None = None
         self._sessions: list[Session] = []  # Only the last one can take new requests.
         self._calls: set[Call] = set()
@@ -59,7 +60,13 @@ class Machine:
 
     @property
     def cluster_id(self) -> int:
-        return self._finder.cluster_id
+        return self.pool.probe.cluster_id
+
+    def has_session(self) -> bool:
+        return bool(self._sessions)
+
+    def has_holds(self) -> bool:
+        return any(session.locks.has_holds() for session in self._sessions)
 
     # ---- Inputs
 
@@ -103,8 +110,13 @@ class Machine:
 
     def greet(self, link_id: int, identity: LinkIdentity) -> None:
         """Sends the hello of a new dial, once the driver has chosen its credentials."""
-        if link := self._finder.dials.get(link_id):
+        if link := self.pool.links.get(link_id):
             link.greet(identity, self.cluster_id)
+
+    def connected(self, link_id: int, now: float) -> None:
+        """Records that a node has accepted the TCP connection of a dial."""
+        if link := self.pool.links.get(link_id):
+            self.pool.on_connected(link, now)
 
     def receive(self, link_id: int, data: bytes, now: float) -> None:
         """`data` is empty if only a part of the TLS handshake has arrived."""
@@ -114,14 +126,14 @@ class Machine:
         self._check_leases(now)
         if not link.is_relay:
             link.on_heard(now)
-        if not data and link.slot and not link.hello:
-            self._finder.on_handshake(link, now, any(session.locks.has_holds() for session in self._sessions))
+        if not data:
+            self.pool.on_handshake(link, self.has_holds(), now)
         try:
             for opcode, request_id, message in link.decoder.feed(data):
                 if link is self._link:
                     self._on_message(link, opcode, request_id, message, now)
-                elif dial := self._finder.dials.get(link_id):
-                    self._finder.on_message(dial, opcode, message, now)
+                elif pooled := self.pool.links.get(link_id):
+                    self.pool.on_message(pooled, opcode, message, now)
         except wire.ProtocolError as error:
             self.disconnected(link_id, str(error), now, is_misconfigured=True)
 
@@ -132,7 +144,7 @@ class Machine:
         if link is self._link:
             self._drop_link(link, error, now)
         else:
-            self._finder.on_failure(link, error, now, "permanent" if is_misconfigured else "transient")
+            self.pool.on_failure(link, error, DialFailure.PERMANENT if is_misconfigured else DialFailure.TRANSIENT, now)
 
     def step(self, now: float) -> float:
         """Handles timeouts and sends what is due. Returns the time by which `step` must be called again, or NEVER."""
@@ -247,7 +259,7 @@ class Machine:
 
     def _describe_errors(self) -> str:
         overloads = [session.locks.overload for session in self._sessions if session.locks.overload]
-        return "; ".join(filter(None, [*overloads, self._finder.describe_errors()])) or (
+        return "; ".join(filter(None, [*overloads, self.pool.describe_errors()])) or (
             f"{self._link.endpoint}: no response" if self._link else "no node responded")
 
     def _on_timeout(self, operation: Operation, now: float) -> None:
@@ -270,7 +282,7 @@ class Machine:
 
     def _on_acquire_timeout(self, acquire: Acquire, cause: str, now: float) -> None:
         session = self._session_of(acquire)
-        is_served = session is not None and session.is_attached and not self._finder.is_searching
+        is_served = session is not None and session.is_attached and self.pool.mode is not Mode.SEARCHING
         is_waiting = is_served and acquire.was_queued
         # Even a short wait gets the whole timeout for its first reply: the client may have to connect first.
         timeout_at = acquire.submitted_at + self._config.timeout
@@ -292,11 +304,11 @@ class Machine:
     # ---- The connection
 
     def _find_link(self, link_id: int) -> Link | None:
-        return self._link if self._link and self._link.id == link_id else self._finder.dials.get(link_id)
+        return self._link if self._link and self._link.id == link_id else self.pool.links.get(link_id)
 
     def _set_link(self, link: Link | None) -> None:
         if self._link:
-            if self._link.id not in self._finder.dials:
+            if self._link.id not in self.pool.links:
                 self.outputs.close.append(self._link.id)
             for pending in self._link.pending.values():
                 if isinstance(pending.context, Call) and not pending.context.is_done:
@@ -307,9 +319,11 @@ class Machine:
             session.on_disconnected()
 
     def _drop_link(self, link: Link, error: str, now: float, leader: Any = None, may_keep: bool = False) -> None:
-        self._finder.on_lost(link, error, now, leader)
-        if may_keep:
-            self._finder.take_back(link, now)
+        """`leader` is the pb.LeaderHint of the node's error."""
+        self.pool.book.errors[link.endpoint] = error
+        if may_keep and link.offers(wire.FEATURE_POLL):
+            self.pool.take_back(link, now)
+        self.pool.search(now, leader)
         self._set_link(None)
 
     def _maintain_link(self, now: float) -> float:
@@ -318,44 +332,46 @@ class Machine:
         That node keeps its link until another connection reaches a leader, because the node may only be slow. Returns
         the time of the next step.
         """
-        link, finder = self._link, self._finder
+        link, pool = self._link, self.pool
         suspect_at = -NEVER
         if link:
             timeout = self._ping_timeout * self._slowdown + link.round_trip
             suspect_at = link.check_liveness(2 * timeout if link.is_relay else timeout, now)  # A relay has two hops.
-            if now < suspect_at and not (finder.is_searching or link.is_relay):
-                return suspect_at
-        has_work = bool(self._calls or self._sessions) or finder.is_astray(now)
-        must_search = has_work and now >= suspect_at
-        wake_at = suspect_at if now < suspect_at else NEVER
-        if link and must_search and not finder.is_searching:
-            finder.on_lost(link, "no response", now)
-        elif finder.is_searching and not must_search:
-            finder.stop()
-        if not (must_search or (link and link.is_relay and (has_work or finder.dials))):
+        has_work = bool(self._calls or self._sessions) or pool.probe.is_astray(now)
+        is_healthy = now < suspect_at
+        if link and is_healthy:
+            if pool.mode is not Mode.SETTLED:
+                pool.settle(link, now)
+        elif not has_work:
+            pool.stop()
+        elif pool.mode is not Mode.SEARCHING:
+            if link:
+                pool.book.errors[link.endpoint] = "no response"
+            pool.search(now)
+        wake_at = suspect_at if is_healthy else NEVER
+        if not has_work and not pool.links:  # An idle client stays at its relay.
             return wake_at
         try:
-            found = finder.search(now) if must_search else finder.move_to_leader(now)
+            found = pool.step(now) if now >= pool.due_at else None
         except LockdError as error:
             self._end_search(error, now)
             return now
         if not found:
-            return min(wake_at, finder.due_at())
-        if link and must_search and link.hello.leader == found.hello.leader:
+            return min(wake_at, pool.due_at)
+        if link and not is_healthy and link.hello.leader == found.hello.leader:
             self._slowdown = min(2 * self._slowdown, _SLOWDOWN_MAX)
         self._set_link(found)
         return now
 
     def _end_search(self, error: LockdError, now: float) -> None:
-        finder, opened = self._finder, [session for session in self._sessions if session.id]
-        if isinstance(error, OtherCluster) and finder.may_follow and not any(session.locks.has_holds() for session in opened):
-            finder.forget_cluster()
+        if isinstance(error, OtherCluster) and self.pool.may_follow() and not self.has_holds():
+            self.pool.forget_cluster(now)
             self._set_link(None)
-            for session in opened:
-                session.end("its cluster was replaced")
+            for session in self._sessions:
+                if session.id:
+                    session.end("its cluster was replaced")
         else:
-            finder.stop()
-            finder.back_off(now)
+            self.pool.give_up(now)
             self._fail_all(type(error), str(error))
 
     def _fail_all(self, kind: type[LockdError], cause: str) -> None:
@@ -383,6 +399,8 @@ class Machine:
         return any(each.id and not (each.is_attached or each.has_expired or each.has_ended) for each in self._sessions)
 
     def _on_message(self, link: Link, opcode: int, request_id: int, message: Any, now: float) -> None:
+        if opcode == wire.HELLO:  # The node has sent it while the link was still a spare.
+            return
         if link.is_relay and opcode not in (wire.WATCH, wire.STATUS):  # A follower answers those itself.
             link.on_heard(now)
         if opcode == wire.PING and link.is_liveness_check(request_id) and not (
@@ -392,7 +410,7 @@ class Machine:
             if isinstance(message, pb.Error) and message.code not in _REQUEST_ERRORS:
                 self._drop_link(link, wire.text(message.message), now, message.leader, may_keep=message.code in _LEADER_ERRORS)
                 return
-            if link.kept_node and not link.is_accepted and _is_denial(message):  # Its credentials may be outdated.
+            if link.is_reused and not link.is_accepted and _is_denial(message):
                 self.disconnected(link.id, wire.text(message.message), now)
                 return
             if not link.is_accepted and self._falls_back(link, opcode, message):
@@ -401,9 +419,10 @@ class Machine:
                 return
             pending = link.take(opcode, request_id)
             if opcode not in (wire.PING, wire.STATUS):
-                self._finder.on_progress()
-            if opcode in (wire.OPEN, wire.ATTACH, wire.KEEP_ALIVE) and not isinstance(message, pb.Error):
-                self._request_status(_MEMBERS_AGE_MAX, now)
+                self.pool.on_served()
+            is_failover = opcode == wire.ATTACH and link.is_reused and not link.is_relay  # The leader is busy with the others.
+            if opcode in (wire.OPEN, wire.ATTACH, wire.KEEP_ALIVE) and not is_failover and not isinstance(message, pb.Error):
+                self._request_status(MEMBERS_AGE, now)
             if opcode == wire.KEEP_ALIVE:
                 self._slowdown = 1
             pending.handler(pending.context, message, now)
@@ -476,6 +495,6 @@ class Machine:
     def _on_status(self, link: Link, reply: Any, now: float) -> None:
         link.round_trip = min(link.round_trip, now - link.checked_at)
         if isinstance(reply, pb.StatusReply):
-            self._finder.on_members(reply.members)
+            self.pool.on_members(reply, now)
             if not reply.leader_id:
                 self._drop_link(link, "the node knows no leader", now)

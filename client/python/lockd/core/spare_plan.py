@@ -1,0 +1,75 @@
+"""Decides what to dial and keep between searches (docs/reference/protocol.md, rule 2 of "Finding the cluster")."""
+from collections.abc import Collection
+from random import Random
+
+from . import timers, wire
+from .address_book import Address, AddressBook
+from .link import Link
+from .timers import clamp, jitter
+
+
+class SparePlan:
+    """Wants a spare to each other node, as far as the budget allows. If the client uses a relay, it also wants the leader."""
+
+    def __init__(self, book: AddressBook, links: Collection[Link], random: Random) -> None:
+        """`links` is a live view of the pool."""
+        self.budget = 0
+        self._book, self._links, self._random = book, links, random
+        self._used_node = 0
+        self._is_supported = True  # If the node in use does not count spares apart, the others are probably as old.
+
+    def begin(self, used: Link, now: float) -> None:
+        self._used_node, self._is_supported = used.node, used.offers(wire.FEATURE_SPARE)
+        for address in self._book:
+            address.lost_at = now
+            address.dial_at = self.next_dial_at(address, now)
+
+    def spares_wanted(self) -> int:
+        return len(self._book.members or self._book.endpoints) - 1 if self._is_supported else 0
+
+    def next_dial_at(self, address: Address, now: float) -> float:
+        return now + jitter(self._random, clamp(now - address.lost_at, timers.SPARE_PAUSE_MIN, timers.SPARE_PAUSE_MAX))
+
+    def is_wanted(self, address: Address, now: float) -> bool:
+        is_leaders = self._book.is_leaders(address, address.node)
+        node = self._book.leader_node if is_leaders else address.node
+        current = [link for link in self._links if not link.is_outdated]
+        for link in current:
+            if not link.hello and link.address is address:
+                return False
+            if node and link.node == node and (not link.hello or now < link.overdue_at):
+                return False
+        return is_leaders or (len(current) < self.budget and self._book.may_have_spare(address) and self._needs(node))
+
+    def surplus(self) -> list[Link]:
+        """Returns the links to close. Those that have answered are kept first."""
+        surplus, kept = [], []
+        for link in sorted(self._links, key=lambda link: not link.hello):
+            if link.hello and not link.offers(wire.FEATURE_SPARE):
+                surplus.append(link)
+            elif self._book.is_leaders(None if link.hello else link.address, link.node):
+                continue
+            elif not self._needs(link.node) or not (link.hello or self._book.may_have_spare(link.address)):
+                surplus.append(link)
+            elif not link.is_outdated:
+                kept.append(link)
+        return surplus + kept[self.budget:]
+
+    def on_failure(self, failed: Link, is_refused: bool, now: float) -> None:
+        for link in self._links:
+            if link.node == failed.node:  # Its replacement has failed.
+                link.is_outdated = False
+        for address in self._book:
+            if address is not failed.address and not (failed.hello and address.node == failed.node):
+                continue
+            if failed.hello and now >= failed.dialed_at + timers.SPARE_LASTED:  # Otherwise, the pauses keep growing.
+                address.lost_at = now
+            if is_refused and not self._book.is_leaders(address, address.node):
+                address.dial_at = now + jitter(self._random, timers.REFUSED_SPARE_PAUSE)
+            else:
+                address.dial_at = self.next_dial_at(address, now)
+
+    def _needs(self, node: int) -> bool:
+        """`node` is zero for an address that has never answered."""
+        is_member = node in self._book.members or not self._book.members
+        return self._is_supported and self.budget > 0 and (not node or (node != self._used_node and is_member))
