@@ -26,6 +26,7 @@
 #include "absl/status/status.h"
 #include "client/net/boot_timer.h"
 #include "client/net/loop.h"
+#include "client/session/link/timers.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 
@@ -46,7 +47,7 @@ class ClusterIdProbe final : public std::enable_shared_from_this<ClusterIdProbe>
  public:
   using Done = absl::AnyInvocable<void(const absl::Status&)>;
 
-  static constexpr std::chrono::milliseconds kStragglerTimeout{200};
+  static constexpr std::chrono::milliseconds kStragglerTimeout{kStragglerTimeoutMs};
   // The limits from the start of the probe to the first accepted connection, and to the first
   // hello.
   static constexpr std::chrono::milliseconds kConnectTimeout{750};

@@ -6,6 +6,7 @@
 
 #include <lockd/boot_clock.h>
 #include "client/net/kept_connections.h"
+#include "client/session/link/timers.h"
 #include "protocol/base/text.h"
 
 namespace lockd::client {
@@ -14,9 +15,7 @@ namespace {
 
 constexpr std::chrono::seconds kKeptIdleMax{1};
 constexpr int64_t kReviewMs = 1'000;
-// A session that takes and releases locks all the time should not gain and lose spares with them.
-constexpr int64_t kHolderMemoryMs = 30'000;
-constexpr uint64_t kCheckNs = 20'000 * kNanosPerMilli;  // between two checks of the credentials
+constexpr uint64_t kCheckNs = kCredentialsCheckMs * kNanosPerMilli;
 
 void CloseAll(std::vector<std::shared_ptr<Connection>>& connections) {
   for (const auto& connection : std::exchange(connections, {})) connection->Close();
@@ -130,6 +129,7 @@ void SessionLinks::OnTurn(LinkId link) {
 void SessionLinks::ReviewSpares(LocalTime now) {
   review_at_ = AddMs(now, kReviewMs);
   ConnectionPool& pool = session_.pool();
+  // A session that takes and releases locks all the time should not gain and lose spares with them.
   if (session_.hold_count() > 0) holder_until_ = AddMs(now, kHolderMemoryMs);
   if (!session_.config().has_standbys) {
     pool.set_budget(budget_.Ask(now, pool.spares_wanted(), now < holder_until_));

@@ -1,3 +1,4 @@
+lockd_python_test(client_constants hygiene)
 lockd_python_test(fencing e2e-extra NEEDS strace USES example_fenced_file)
 lockd_python_test(load_plans e2e-extra USES lockbench)
 lockd_python_test(manual e2e-extra USES lockbench wal_dump)

@@ -9,14 +9,7 @@
 namespace lockd::client {
 namespace {
 
-constexpr int64_t kMajorityTrustMs = 10'000;  // Afterwards, the members may have changed.
-constexpr int64_t kLeaderSparePollMs = 1'000;
-// The pauses before the dial of a spare. With jitter, each can be half as long.
-constexpr int64_t kSparePauseMsMin = 2'000;
-constexpr int64_t kSparePauseMsMax = 20'000;
 constexpr int64_t kStandbyPauseMs = 10'000;
-constexpr int64_t kRefusedSparePauseMs = 600'000;
-constexpr size_t kLearnedMax = 32;
 
 }  // namespace
 
@@ -236,7 +229,8 @@ void ConnectionPool::OnFailed(LocalTime now, const Connection& failed, bool is_r
       if (each.hello.node == failed.hello.node) each.is_outdated = false;
     }
     // A node that closes each spare at once is dialled less and less often.
-    const bool has_lasted = failed.has_answered() && now >= AddMs(failed.connected_at, 5'000);
+    const bool has_lasted =
+        failed.has_answered() && now >= AddMs(failed.connected_at, kSpareLastedMs);
     for (Address& address : addresses_) {
       const bool is_same_node = failed.has_answered() && address.node == failed.hello.node;
       if (address.name != failed.address && !is_same_node) continue;

@@ -29,6 +29,7 @@
 #include "absl/strings/string_view.h"
 #include "client/session/link/endpoint_errors.h"
 #include "client/session/link/node_hello.h"
+#include "client/session/link/timers.h"
 #include "client/session/types.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/random.h"
@@ -39,7 +40,7 @@
 namespace lockd::client {
 
 // A longer time comes from a slow node or a paused process, and not from the network.
-inline constexpr int64_t kRoundTripNsMax = 600 * kNanosPerMilli;
+inline constexpr int64_t kRoundTripNsMax = kRoundTripMsMax * kNanosPerMilli;
 
 class ConnectionPool {
  public:
@@ -201,8 +202,6 @@ class ConnectionPool {
   [[nodiscard]] Connection* Touch(LinkId link);
   [[nodiscard]] size_t Count(absl::FunctionRef<bool(const Connection&)> matches) const;
   void CloseIf(absl::FunctionRef<bool(const Connection&)> is_unwanted);
-
-  static constexpr int64_t kStepMs = 250;  // between two dials of a search
 
   const FinderOptions& options_;
   Random random_;

@@ -14,7 +14,6 @@ namespace {
 
 constexpr int kGiveUpsMax = 6;  // enough doublings for every timeout to reach its maximum
 constexpr int64_t kRelayedRoundTripNsMax = kRoundTripNsMax + 1'000 * kNanosPerMilli;
-constexpr int64_t kMembersAgeNs = 60'000 * kNanosPerMilli;
 constexpr uint32_t kInFlightMin = 16;
 
 }  // namespace
@@ -354,7 +353,7 @@ void Link::SendKeepAlive(LocalTime now) {
 // With the member list, the session can find the cluster even after all its endpoints are replaced.
 void Link::AskForMembers(LocalTime now) {
   members_request_id_ = NextControlId();
-  ask_for_members_at_ = now + kMembersAgeNs;
+  ask_for_members_at_ = AddMs(now, kMembersAgeMs);
   need_members_at_ = kNeverLocal;
   context_.encoder->Status(context_.actions.send, members_request_id_);
 }

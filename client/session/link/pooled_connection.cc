@@ -9,14 +9,6 @@
 #include "protocol/opcode.h"
 
 namespace lockd::client {
-namespace {
-
-constexpr int64_t kShortDialMsMax = 2'000;
-constexpr int64_t kOverdueMs = 1'000;
-constexpr int64_t kPollTimeoutMs = 6'000;
-constexpr int64_t kRestMsMax = 10'000;
-
-}  // namespace
 
 // ---- The dial
 

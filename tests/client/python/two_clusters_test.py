@@ -11,7 +11,7 @@ from nodes import TIMEOUT, Cluster, eventually, free_address
 
 class TwoClustersTest(unittest.TestCase):
     def test_follows_a_restore_to_fewer_nodes_and_restarts_its_watch(self) -> None:
-        self.enterContext(mock.patch("lockd.core.timers.FOLLOW_AFTER", 2))
+        self.enterContext(mock.patch("lockd.core.cluster_probe._FOLLOW_AFTER", 2))
         cluster = Cluster(self, 1, "--segment-bytes=1MiB")
         cluster.ask("snapshot", "save", "backup")
         client = self.enterContext(lockd.Client([*cluster.endpoints, free_address(self)], ttl=3600, timeout=TIMEOUT))

@@ -6,6 +6,8 @@ from .address_book import Address, AddressBook, DialFailure
 from .link import Link
 from .operations import NEVER, Outputs
 
+_FOLLOW_AFTER = 60.0  # seconds for which the endpoints must have led only to another cluster
+
 
 class ClusterProbe:
     """The first search dials all endpoints at once and compares their cluster ids, because two clusters would grant the
@@ -40,7 +42,7 @@ class ClusterProbe:
         if not address.is_endpoint:
             error += "; it is a node's advertised address, so unless the cluster was restored, correct --client-advertise"
         elif is_searching:
-            self.follow_at = min(self.follow_at, now + timers.FOLLOW_AFTER)
+            self.follow_at = min(self.follow_at, now + _FOLLOW_AFTER)
         if address.endpoint not in self._warned:
             self._warned.add(address.endpoint)
             self._outputs.warnings.append(f"skipping {address.endpoint}: {error}")

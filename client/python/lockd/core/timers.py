@@ -25,7 +25,6 @@ CREDENTIALS_CHECK = 20.0
 MEMBERS_AGE = 60.0
 LEARNED_MAX = 32
 STRAGGLER_TIMEOUT = 0.2
-FOLLOW_AFTER = 60.0
 
 
 def clamp(value: float, least: float, most: float) -> float:
