@@ -23,6 +23,7 @@ class Addresses:
         self._known: list[Any] = []  # from socket.getaddrinfo; sorted, because name servers rotate them
         self._turns = itertools.count(random.SystemRandom().getrandbits(16))
         self._last_error = ""
+        self.connecting: set[socket.socket] = set()
         self._late_at = 0.0  # when dials stop waiting for the current look-up
         self._is_idle = threading.Event()
         self._is_idle.set()
@@ -55,7 +56,7 @@ class Addresses:
         addresses.rotate(next(self._turns))
         for address in addresses:
             try:
-                return _connect(address, timeout)
+                return self._connect(address, timeout)
             except OSError as error:
                 failure = error
         raise failure
@@ -68,14 +69,16 @@ class Addresses:
             self._last_error = getattr(error, "strerror", None) or str(error)
         self._is_idle.set()
 
-
-def _connect(known: Any, timeout: float) -> socket.socket:
-    family, kind, protocol, _, address = known
-    connection = socket.socket(family, kind, protocol)
-    try:
-        connection.settimeout(timeout)
-        connection.connect(address)
-        return connection
-    except BaseException:
-        connection.close()
-        raise
+    def _connect(self, known: Any, timeout: float) -> socket.socket:
+        family, kind, protocol, _, address = known
+        connection = socket.socket(family, kind, protocol)
+        try:
+            self.connecting.add(connection)
+            connection.settimeout(timeout)
+            connection.connect(address)
+            return connection
+        except BaseException:
+            connection.close()
+            raise
+        finally:
+            self.connecting.discard(connection)

@@ -118,14 +118,15 @@ class Network:
 
         Their descriptors stay in use, because the event loop of eventlet still watches them.
         """
-        for transport in self._transports.values():
-            if not transport.socket:
-                continue
+        sockets = [transport.socket for transport in self._transports.values() if transport.socket]
+        sockets += [result for _, result in self._dialed if not isinstance(result, OSError)]
+        sockets += [each for addresses in self._addresses.values() for each in addresses.connecting]
+        for inherited in sockets:
             try:
                 with socket.socket() as unconnected:
-                    os.dup2(unconnected.fileno(), transport.socket.fileno(), inheritable=False)
+                    os.dup2(unconnected.fileno(), inherited.fileno(), inheritable=False)
             except OSError:  # The process has no descriptor left.
-                transport.socket.close()
+                inherited.close()
 
     def _report_verdicts(self, now: float) -> None:
         outputs = self._machine.outputs

@@ -7,6 +7,7 @@ import itertools
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import textwrap
@@ -22,6 +23,15 @@ import lockd
 from interrupts import interrupt_at, interrupt_before
 from lockd import clock, entry
 from nodes import BIN, TIMEOUT, Cluster, SecureCluster, capture_log, eventually, shared_cluster
+
+_COUNT_CONNECTIONS = """
+import io, os, pathlib, sys
+def connections(endpoints):
+    files = {os.path.basename(os.path.realpath(each)) for each in pathlib.Path("/proc/self/fd").iterdir()}
+    ports = {int(each.split(":")[1]) for each in endpoints}
+    rows = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:]]
+    return sum(int(row[2][-4:], 16) in ports and f"socket:[{row[9]}]" in files for row in rows)
+"""
 
 
 class ProcessTest(unittest.TestCase):
@@ -339,6 +349,40 @@ class ProcessTest(unittest.TestCase):
                             os._exit(0)
                         print(os.waitpid(child, 0)[1], lock.held)
                     """, before_import=patch), "0 True\n")
+
+    @unittest.skipUnless(all(map(importlib.util.find_spec, ("eventlet", "gevent"))), "needs eventlet and gevent")
+    def test_a_forked_child_inherits_no_spare_and_gets_its_own(self) -> None:
+        cluster = SecureCluster(self, 3)
+        endpoint, files = cluster.endpoints[cluster.leader()], list(cluster.identity("admin").values())
+        for patch in "", "import eventlet; eventlet.monkey_patch()", "import gevent.monkey; gevent.monkey.patch_all()":
+            with self.subTest(patch):
+                self.assertEqual(self.run_script(_COUNT_CONNECTIONS + textwrap.dedent(f"""
+                    def await_spares():
+                        while connections({cluster.endpoints}) != 3:
+                            time.sleep(0.05)
+                    client = lockd.Client("{endpoint}", tls=lockd.tls_context(*{files}), ttl=3600)
+                    with client.lock("parent") as lock:
+                        await_spares()
+                        if not (child := os.fork()):
+                            sys.stderr = io.StringIO()  # eventlet reports the end of every thread that has survived a fork.
+                            inherited = connections({cluster.endpoints})
+                            with client.lock("child"):
+                                await_spares()
+                            os._exit(inherited)
+                        print(os.waitpid(child, 0)[1], lock.held)
+                        await_spares()
+                    """), before_import=patch), "0 True\n")
+
+    def test_a_forked_child_inherits_no_dial_in_progress(self) -> None:
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=0))
+        self.enterContext(socket.create_connection(listener.getsockname()))  # The full queue drops further dials.
+        endpoint = "127.0.0.1:%d" % listener.getsockname()[1]
+        self.assertEqual(self.run_script(_COUNT_CONNECTIONS + textwrap.dedent(f"""
+            threading.Thread(target=lockd.Client("{endpoint}", timeout=3600).get, args=["a"], daemon=True).start()
+            while not connections(["{endpoint}"]):
+                time.sleep(0.01)
+            print(os.waitpid(os.fork() or os._exit(connections(["{endpoint}"])), 0)[1])
+            """)), "0\n")
 
     def test_a_fork_without_a_free_descriptor_reports_no_error(self) -> None:
         self.assertEqual(self.run_script("""
