@@ -6,7 +6,7 @@ from core_fixture import FROZEN, FULL, QUEUED, TTL, CoreTestCase, members
 from fake_node import HANG_UP, SILENT, hello
 from lockd import lock_pb2 as pb
 from lockd.core import window, wire
-from lockd.core.operations import NEVER, Acquire, Call, Drain, Release, SetValue, Spec
+from lockd.core.operations import NEVER, Acquire, Drain, Release, SetValue
 
 
 class CoreTest(CoreTestCase):

@@ -183,6 +183,16 @@ class SparesTest(CoreTestCase):
         self.run_for(1.3)
         self.assertIn(self.attached(), (["b"], ["c"]))
 
+    def test_a_balancer_that_has_led_to_the_dead_leader_is_not_dialed(self):
+        self.begin("balancer")
+        self.backends = iter("ab")
+        self.acquire(3)
+        self.requests.clear()
+        del self.nodes["a"]
+        self.break_links("a")
+        self.run_for(0.2)  # The followers still name it.
+        self.assertEqual(set(self.dialed()), {"a"})
+
     def test_spares_do_not_hide_a_leader_that_advertises_the_balancer(self):
         self.begin("balancer")
         self.backends = iter("abbbcc")

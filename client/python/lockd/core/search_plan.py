@@ -55,7 +55,8 @@ class SearchPlan:
                 return False
             if link.hello and link.node == address.node and now < link.overdue_at and has_one_node:
                 return False
-        return self._book.is_leaders(address, address.node) or not self._has_majority(now)
+        node = address.node if self._book.may_have_spare(address) else 0  # A balancer has led there only by chance.
+        return self._book.is_leaders(address, node) or not self._has_majority(now)
 
     def on_leader_named(self, leader: Address, node: int, round_trip: float, now: float) -> None:
         self._book.leader, self._book.leader_node = leader, node

@@ -253,6 +253,16 @@ TEST(PoolSpares, WaitLongForANewLeaderOrAfterASilenceButNotForAStuckProxy) {
   }
 }
 
+TEST(PoolSpares, SaveTheDialOfABalancerThatHasLedToTheDeadLeader) {
+  Spares world({.endpoints = {"balancer-a"}});
+  world.Prepare();
+  world.faulty = {{"a", {Does::kRefuse}}};
+  world.pool.Search(world.now, {});
+  world.Pass(900);
+  EXPECT_GT(world.CountOf("a"), 0);
+  EXPECT_EQ(world.CountOf("balancer-a"), 0);
+}
+
 TEST(PoolSpares, DoNotHideALeaderThatAdvertisesTheBalancer) {
   Spares world({.endpoints = {"balancer-a"}});
   world.leader = 3;
