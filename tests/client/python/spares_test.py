@@ -189,8 +189,10 @@ class SparesTest(CoreTestCase):
         self.acquire(3)
         self.requests.clear()
         del self.nodes["a"]
+        for script in self.nodes.values():  # The followers still name it.
+            script[wire.ATTACH] = pb.Error(code=pb.ERROR_CODE_UNAVAILABLE)
         self.break_links("a")
-        self.run_for(0.2)  # The followers still name it.
+        self.run_for(0.9)
         self.assertEqual(set(self.dialed()), {"a"})
 
     def test_spares_do_not_hide_a_leader_that_advertises_the_balancer(self):

@@ -257,7 +257,8 @@ TEST(PoolSpares, SaveTheDialOfABalancerThatHasLedToTheDeadLeader) {
   Spares world({.endpoints = {"balancer-a"}});
   world.Prepare();
   world.faulty = {{"a", {Does::kRefuse}}};
-  world.pool.Search(world.now, {});
+  world.polled = Does::kLackLeader;
+  world.pool.Search(world.now, {.hint = "a"});
   world.Pass(900);
   EXPECT_GT(world.CountOf("a"), 0);
   EXPECT_EQ(world.CountOf("balancer-a"), 0);
