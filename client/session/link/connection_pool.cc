@@ -163,7 +163,8 @@ void ConnectionPool::OnLeaderNamed(LocalTime now, const Member& leader) {
 }
 
 bool ConnectionPool::IsWantedInSearch(LocalTime now, const Address& address) const {
-  const bool is_leaders = IsLeaders(address.name, address.node);
+  // A balancer has led to its node only by chance.
+  const bool is_leaders = IsLeaders(address.name, MayHaveSpare(address) ? address.node : NodeId());
   for (const Connection& each : connections_) {
     if (each.state == State::kQueued) return false;
     if (!each.has_answered()) {
