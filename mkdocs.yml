@@ -31,6 +31,7 @@ nav:
       - Installing: install.md
       - tutorial.md
       - concepts.md
+      - Modes and queues: modes-and-queues.md
       - lockctl: lockctl.md
       - Scheduled jobs: scheduled-jobs.md
       - recipes.md
