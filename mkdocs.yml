@@ -80,7 +80,9 @@ nav:
       - C++ classes and headers: cpp-reference/files.html
       - reference/protocol.md
       - reference/figures.md
+  - Releases:
       - Changelog: CHANGELOG.md
+      - upgrade-notes.md
   - Development:
       - Contributing: CONTRIBUTING.md
       - internals/architecture.md

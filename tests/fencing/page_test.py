@@ -116,7 +116,7 @@ def wrong_results(store):
 
 def upgrade_statements(database):
     """Returns the statements with which the upgrade notes prepare for the new procedure."""
-    notes = (page.ROOT / "docs/reference/older-upgrades.md").read_text()
+    notes = (page.ROOT / "docs/upgrade-notes.md").read_text()
     return re.search(rf"(?m)^ *-- {database}.*\n *(.*;)\n *(.*;)$", notes).groups()
 
 
