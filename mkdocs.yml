@@ -86,6 +86,7 @@ nav:
   - Development:
       - Contributing: CONTRIBUTING.md
       - internals/architecture.md
+      - internals/words.md
       - internals/raft.md
       - internals/storage.md
       - internals/state.md
