@@ -72,6 +72,7 @@ nav:
       - reference/exit-statuses.md
       - reference/metrics.md
       - reference/limits.md
+      - reference/capacity.md
       - reference/jobs.md
       - reference/clients.md
       - reference/operations.md

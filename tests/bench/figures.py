@@ -110,7 +110,7 @@ def write_pages(root: Path, parts: dict[str, str]) -> None:
             sys.exit(f"figures.py: {page} has the unknown block {min(unknown)}; allowed: {', '.join(parts)}")
         save(root / page, BLOCK.sub(lambda block: f"{block[1]}{parts[block[2]]}\n{block[3]}", text))
     save(root / CHART, parts["chart"])
-    print(f"Wrote {', '.join(PAGES)} and {CHART}. Check the estimates in docs/operations/sizing.md against them.")
+    print(f"Wrote {', '.join(PAGES)} and {CHART}. Check the estimates in docs/reference/capacity.md and the example clusters.")
 
 
 def main() -> None:
