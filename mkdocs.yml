@@ -42,6 +42,7 @@ nav:
       - glossary.md
   - Clients:
       - Rules of all clients: clients.md
+      - stopping.md
       - C: c.md
       - C++: cpp.md
       - Go: go.md

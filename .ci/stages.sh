@@ -59,8 +59,11 @@ stage_costs() {
 
 # The next six stages use the adapters and replicas that the stages go and java have built.
 
-# Clients of all languages share one counter.
-stage_languages() { test_with_adapters tests/conformance/counter_test.py; }
+# Clients of all languages share one counter, and the manual's programs stop on TERM.
+stage_languages() {
+  test_with_adapters tests/conformance/counter_test.py
+  python_test tests/docs/stopping_test.py
+}
 
 # Clients of all languages accept the same forms of certificates, keys and access tokens.
 stage_credentials() { test_with_adapters tests/conformance/credentials_test.py; }

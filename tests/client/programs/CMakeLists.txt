@@ -9,9 +9,9 @@ function(lockd_user_program name source)
   target_link_libraries(${name} PRIVATE lockd::client ${ARGN})
 endfunction()
 
-# Builds the code block that has file=NAME.cc after its opening fence. Further arguments are libraries.
-function(lockd_guide_program name)
-  set(guide ${PROJECT_SOURCE_DIR}/docs/cpp.md)
+# Builds the code block of docs/PAGE that has file=NAME.cc after its opening fence. Further arguments are libraries.
+function(lockd_guide_program page name)
+  set(guide ${PROJECT_SOURCE_DIR}/docs/${page})
   add_custom_command(OUTPUT ${name}.cc DEPENDS ${guide} VERBATIM
     COMMAND sed -n -e "/^```cpp file=${name}.cc/,/^```/!d" -e "/^```/!w ${name}.cc" ${guide})
   lockd_user_program(guide_${name} ${CMAKE_CURRENT_BINARY_DIR}/${name}.cc ${ARGN})
@@ -20,9 +20,10 @@ endfunction()
 lockd_user_program(exiting_client exiting_client.cc)
 lockd_python_test(exit e2e-slow USES exiting_client)
 
-lockd_guide_program(main)
-lockd_guide_program(coroutine)
-lockd_guide_program(outage_test lockd::testing GTest::gtest_main)
-lockd_guide_program(leader)
+lockd_guide_program(cpp.md main)
+lockd_guide_program(cpp.md coroutine)
+lockd_guide_program(cpp.md outage_test lockd::testing GTest::gtest_main)
+lockd_guide_program(cpp.md leader)
+lockd_guide_program(stopping.md stopping) # for tests/docs/stopping_test.py
 lockd_python_test(guide e2e-slow NEEDS strace USES guide_main guide_coroutine guide_outage_test guide_leader)
 lockd_python_test(../examples/server e2e-slow USES example_server)
