@@ -32,6 +32,7 @@ nav:
       - tutorial.md
       - concepts.md
       - Modes and queues: modes-and-queues.md
+      - times.md
       - lockctl: lockctl.md
       - Scheduled jobs: scheduled-jobs.md
       - recipes.md

@@ -30,7 +30,7 @@ from terminal import Terminal
 ROOT = Path(__file__).resolve().parents[2]
 # For each page, whether every section is an example of its own.
 PAGES = {"docs/tutorial.md": False, "docs/recipes.md": True, "docs/modes-and-queues.md": True,
-         "docs/lockctl.md": True, "docs/scheduled-jobs.md": True, "README.md": False}
+         "docs/lockctl.md": True, "docs/scheduled-jobs.md": True, "docs/times.md": True, "README.md": False}
 # It needs Node.js, curl and jq, so it runs only if it is named.
 HTTP_PAGE = "docs/http.md"
 DOCUMENTED_API = "127.0.0.1:7423"
