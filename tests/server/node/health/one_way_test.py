@@ -54,6 +54,7 @@ class OneWayTest(OwnNetworkTest):
         cluster, restarted = self.cluster, []
         [loop] = [text for text in re.findall(r"(?s)```sh\n(.*?)```", PAGE.read_text()) if "restart lockd" in text]
         loop = re.sub("for node in .*;", f"for node in {' '.join(cluster.endpoints[node] for node in nodes)};", loop)
+        loop = loop.replace("sleep 10", "")  # This pause is for spare connections, and no client keeps any here.
         script = 'ssh() { echo "$1"; read; }\n' + loop.replace(":7420", "").replace("timeout 5m", f"timeout {limit}")
         variables = {"PATH": f"{BIN}:{os.environ['PATH']}", "LOCKD_ENDPOINTS": ",".join(cluster.endpoints)}
         with subprocess.Popen(["bash", "-c", script], env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as shell:
