@@ -59,7 +59,8 @@ class Operator(HostsTest):
     def setUp(self):
         self.pages = {page.stem: page for page in [*PAGES.glob("*.md"), *REFERENCE_PAGES]
                       if page.stem not in ("load-test", "several-clusters")}  # tests/docs follows those pages.
-        self.not_run = {text for page in self.pages.values() for language, text in read_blocks(page) if language == "sh"}
+        self.not_run = {text for page in self.pages.values() for language, text in read_blocks(page)
+                        if language == "sh" and not text.startswith("lockbench")}  # tests/docs runs lockbench.
         self.desk = self.host("workstation", WORKSTATION, has_package_lists=True)
         self.nodes = {number: self.host(f"node-{number}", f"10.0.0.{number}") for number in (1, 2, 3, 4)}
         self.members = [self.nodes[number] for number in (1, 2, 3)]
