@@ -1,6 +1,7 @@
 lockd_python_test(client_constants hygiene)
 lockd_python_test(fencing e2e-extra NEEDS strace USES example_fenced_file)
 lockd_python_test(load_plans e2e-extra USES lockbench)
+lockd_python_test(losses e2e-extra)
 lockd_python_test(manual e2e-extra USES lockbench wal_dump)
 lockd_python_test(reference e2e-extra USES lockbench wal_dump)
 lockd_python_test(schedules e2e-extra NEEDS /usr/share/zoneinfo/Europe/Helsinki)

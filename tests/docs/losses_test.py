@@ -12,7 +12,7 @@ from nodes import BIN, TIMEOUT, Cluster, eventually
 ROOT = Path(__file__).resolve().parents[2]
 SECTION = (ROOT / "docs/operations/troubleshooting.md").read_text().split("## A client lost its lock\n")[1].split("\n## ")[0]
 # The phrases in the first column of the table, by the bold words that name their cause.
-PHRASES = {cause: re.findall("`([^`]+)`", messages) for messages, cause in re.findall(r"(?m)^\| (.*?) \| \*\*(.*?)\.?\*\*", SECTION)}
+PHRASES = {cause: re.findall("`([^`]+)`", messages) for messages, cause in re.findall(r"(?m)^\| (.*?) \| \*\*(.*?)[.,]?\*\*", SECTION)}
 PATIENT = "--ttl=1m", "--grace=1m"
 LOST = 122
 
