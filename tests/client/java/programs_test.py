@@ -25,6 +25,9 @@ public class Examples {
   static Executor pool = ForkJoinPool.commonPool();
   static java.util.logging.Logger logger = java.util.logging.Logger.getLogger("lockd");
 
+  // Spring Integration has no Debian package. This is the one abstract method of its interface.
+  interface LockRegistry<L extends java.util.concurrent.locks.Lock> { L obtain(Object key); }
+
   static void write(long token) { System.out.println("wrote with token " + token); }
 
   public static void main(String[] args) throws Exception {
@@ -76,7 +79,7 @@ class Programs(ProgramTest):
         for name in ("authority.crt", "billing-1.crt", "billing-1.key"):
             shutil.copy(cluster.folder / name, folder / "tls" / name.replace("-1", ""))
         shutil.copy(ROOT / "build/java/lockd-client.jar", folder)
-        program, *fragments = re.findall(r"```java\n(.*?)```", MANUAL, re.DOTALL)
+        program, *fragments = re.findall(r"```java\n(.*?)```", MANUAL + (ROOT / "docs/migrating.md").read_text(), re.DOTALL)
         fragments = [each for each in fragments if "Report" not in each]  # schedulers_test.py runs those.
         (folder / "Invoices.java").write_text(program)
         [with_pool] = [fragment for fragment in fragments if "pool" in fragment]
