@@ -3,15 +3,12 @@
 
 It checks no budget. tests/bench/figures.py puts its table into docs/reference/figures.md.
 """
-import contextlib
 import json
-import socket
-import ssl
 import subprocess
 import unittest
 from pathlib import Path
 
-from nodes import BIN, TIMEOUT, Cluster, SecureCluster
+from nodes import BIN, TIMEOUT, Cluster
 
 # A busy machine must not cause elections or failed handshakes.
 FLAGS = ("--segment-bytes=16MiB", "--election-timeout-min=1s", "--election-timeout-max=2s", "--hello-timeout=1m")
@@ -35,18 +32,6 @@ def measure(cluster: Cluster, what: str, *flags: str, count: int = 0) -> None:
     print(f"| {what} | {costs[0]:,.1f} | {costs[1]:,.1f} |", flush=True)
 
 
-def measure_handshakes(cluster: SecureCluster, count: int = 30) -> None:
-    host, port = cluster.endpoints[0].split(":")
-    context = cluster.tls("admin")
-    before = cpu_us(cluster, 0)
-    for _ in range(count):
-        with context.wrap_socket(socket.create_connection((host, int(port)), TIMEOUT), server_hostname=host) as stream:
-            stream.sendall(b"not a lockd frame")
-            with contextlib.suppress(ConnectionError, ssl.SSLEOFError):
-                stream.recv(1)  # returns once the node has finished its side of the handshake
-    print(f"| mTLS handshake | {(cpu_us(cluster, 0) - before) / count:,.0f} | – |", flush=True)
-
-
 def main() -> None:
     print("| operation | leader, µs | follower, µs |\n| --- | --- | --- |")
     owner = unittest.TestCase()
@@ -56,7 +41,6 @@ def main() -> None:
         measure(cluster, "cycle, 256 connections", "--in-flight=256", "--connections=256")
         measure(cluster, "cycle, 1 in flight", "--in-flight=1")
         measure(cluster, "connection and session", "--rate=1", "--in-flight=1", "--connections=200", count=200)
-        measure_handshakes(SecureCluster(owner, 1, *FLAGS))
     finally:
         owner.doCleanups()
 

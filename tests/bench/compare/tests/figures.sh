@@ -55,7 +55,7 @@ has log "WAITAOF did not confirm a majority"
 
 expect 0 figures first
 for row in "lockd, 1 node / "{Redis,Valkey}", 1 node" "lockd, 3 nodes / "{etcd,ZooKeeper}", 3 nodes" \
-  "lockd, 3 nodes / Valkey, 3 nodes \| –" "lockd, 3 nodes / PostgreSQL, not durable" ".Acquire. and .Release." "mTLS handshake"; do
+  "lockd, 3 nodes / Valkey, 3 nodes \| –" "lockd, 3 nodes / PostgreSQL, not durable" ".Acquire. and .Release." "connection and session"; do
   has first/docs/reference/figures.md "^\| $row \| [0-9]"
 done
 has first/docs/reference/figures.md "^\| ratio \| 1 thread \| 16 threads \|$" # Python
