@@ -10,8 +10,8 @@
 package lockd
 
 import (
-	"context"
 	"errors"
+	"math/rand"
 	"sync"
 	"time"
 
@@ -21,10 +21,9 @@ import (
 )
 
 const (
-	idleMax       = time.Minute // after which an unused session and its connection are closed
-	slowdownMax   = 8
-	membersAgeMax = time.Minute
-	pendingMax    = 2048 // Further reads wait, so that mutations fit into a node's default limit of 4,096.
+	idleMax     = time.Minute // after which an unused session and its connection are closed
+	slowdownMax = 8
+	pendingMax  = 2048 // Further reads wait, so that mutations fit into a node's default limit of 4,096.
 )
 
 // A Client takes locks in one cluster. Its locks share a session and a connection, which it renews
@@ -37,11 +36,13 @@ type Client struct {
 	isClockRaw bool                 // NTP does not slew it
 	wake       chan struct{}        // wakes the supervisor
 	warnedKeys sync.Map             // of warnOfKey
+	goroutines sync.WaitGroup       // of spawn
 
 	// mu guards the fields below, and the session, links and acquires of this client. It is never
 	// held during I/O or while the application's code runs.
 	mu           sync.Mutex
-	finder       finder
+	pool         *connectionPool
+	spares       spares
 	link         *link    // to the leader or a node that relays to it, or nil
 	session      *session // or nil
 	lost         lostSessions
@@ -76,7 +77,9 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.dialer, c.finder = dialer, newFinder(&c.config, c.connect)
+	random := rand.New(rand.NewSource(time.Now().UnixNano()))
+	c.dialer, c.pool = dialer, newConnectionPool(&c.config, random, c)
+	c.spares = spares{client: c, random: random, budget: spareBudget{totals: processSpares}, reviewAt: never}
 	return c, nil
 }
 
@@ -101,6 +104,12 @@ func (c *Client) Close() error {
 	}
 	c.mu.Unlock()
 	<-c.closed.done
+	ended := make(chan struct{})
+	go func() {
+		c.goroutines.Wait()
+		close(ended)
+	}()
+	awaitDone(ended)
 	return c.closed.err
 }
 
@@ -132,10 +141,9 @@ func (c *Client) supervise() {
 			wait = clamp(s.tick(), 0, wait)
 		}
 		c.flush()
-		c.maintainLink()
-		if c.finder.isSearching() {
-			wait = clamp(c.finder.roundAt-c.clock(), 0, wait)
-		}
+		now := c.clock()
+		c.spares.review(now)
+		wait = clamp(c.maintainLink(now)-now, 0, wait)
 		c.warnOfOutage()
 		isRunning = !c.stopIfDone()
 		c.mu.Unlock()
@@ -168,7 +176,8 @@ func (c *Client) stopIfDone() bool {
 		}
 		s.end("the client was closed")
 	}
-	c.finder.stop()
+	c.spares.review(c.clock())
+	c.pool.stop()
 	c.setLink(nil)
 	c.isSupervised = false
 	if c.isClosing {
@@ -189,53 +198,47 @@ func (c *Client) flush() {
 }
 
 // maintainLink searches for the cluster if there is work and no link, or if the link is silent. A
-// silent link stays until the search succeeds, because its node may only be slow.
-func (c *Client) maintainLink() {
-	f, l, hasWork := &c.finder, c.link, c.session != nil || c.reads > 0 || len(c.lost.requests) > 0
-	// Even an idle client must notice if its own cluster returns before it would follow another.
-	hasWork = hasWork || (f.followAt != never && c.clock() < f.followAt)
+// silent link stays until the search succeeds, because its node may only be slow. It returns the
+// time of the pool's next step.
+func (c *Client) maintainLink(now time.Duration) time.Duration {
+	pool, l := c.pool, c.link
+	hasWork := c.session != nil || c.reads > 0 || len(c.lost.requests) > 0 || pool.probe.isAstray(now)
+	// A search outlasts its callers. Otherwise calls with short deadlines might never get a link.
+	isIdle := !hasWork && time.Since(c.usedAt) > dialTimeout
 	switch {
-	case !hasWork && time.Since(c.usedAt) > dialTimeout:
-		// A search outlasts its callers. Otherwise calls with short deadlines might never get a link.
-		f.stop()
 	case c.isLinkHealthy():
 		if l.isSilent(c.silenceMax() / 3) {
 			l.testLiveness()
 		}
-		if !l.isLeader() {
-			f.moveToLeader(c.clock())
+		if pool.mode != modeSettled {
+			pool.settle(l, now)
 		}
-	case hasWork || f.isSearching():
-		if l != nil && !f.isSearching() {
-			f.onLost(l, "no response", l.leader, c.clock())
+	case isIdle:
+		pool.stop()
+	case hasWork && !pool.isSearching():
+		if l != nil {
+			pool.book.errors[l.address.endpoint] = "no response"
 		}
-		c.adopt(f.search(c.clock()))
+		pool.search(nil, now)
 	}
+	if pool.mode == modeStopped || (isIdle && len(pool.links) == 0) { // An idle client stays at its relay.
+		return never
+	}
+	if now >= pool.dueAt {
+		if found, err := pool.step(now); err != nil {
+			c.endSearch(err, now)
+		} else if found != nil {
+			c.adopt(found)
+		}
+	}
+	return pool.dueAt
 }
 
-// connect performs a dial of the finder in the background.
-func (c *Client) connect(ctx context.Context, d dial) {
-	d.onHandshake = func() bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return ctx.Err() == nil && c.finder.onHandshake(d, c.session != nil && c.session.holds > 0)
-	}
-	go func() {
-		l, err := c.dialer.dial(ctx, d)
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if ctx.Err() == nil {
-			c.adopt(c.finder.onResult(d, l, err, c.clock()), nil)
-			notify(c.wake)
-		} else if l != nil {
-			l.socket.Close()
-		}
-	}()
-}
+func (c *Client) hasHolds() bool { return c.session != nil && c.session.holds > 0 }
 
 func (c *Client) silenceMax() time.Duration {
 	timeout := clamp(c.config.outageMax()/6, 250*time.Millisecond, 500*time.Millisecond) * c.slowdown
-	if !c.link.isLeader() { // A relay has two hops.
+	if c.link.isRelay() { // A relay has two hops.
 		return 2 * timeout
 	}
 	return timeout
@@ -247,7 +250,7 @@ func (c *Client) isLinkHealthy() bool {
 
 // isReachable reports whether the client has a link that is not known to be silent.
 func (c *Client) isReachable() bool {
-	return c.link != nil && !c.finder.isSearching()
+	return c.link != nil && !c.pool.isSearching()
 }
 
 func (c *Client) warnOfOutage() {
@@ -265,33 +268,35 @@ func (c *Client) warnOfOutage() {
 	}
 }
 
-// adopt handles the result of a search or a move, if there is one.
-func (c *Client) adopt(found *link, err error) {
-	if s := c.session; c.finder.mayFollow(err) && (s == nil || s.holds == 0) {
-		c.finder.forgetCluster()
+// endSearch handles an error of the pool.
+func (c *Client) endSearch(err error, now time.Duration) {
+	s := c.session
+	if c.pool.mayFollow(err) && !c.hasHolds() {
+		c.pool.forgetCluster(now)
 		c.setLink(nil)
 		if s != nil {
 			s.end("its cluster was replaced")
 		}
-	} else if err != nil {
-		c.finder.stop()
-		c.finder.backOff(c.clock())
-		c.announce(err)
-		c.lost.requests = nil
-		if s := c.session; s != nil {
-			s.failWaiters(err)
-			if s.id == 0 || s.checkDeadline() <= 0 {
-				s.end("")
-			}
-		}
-	} else if found != nil {
-		if c.link != nil && !c.isLinkHealthy() && proto.Equal(c.link.hello.Leader, found.hello.Leader) && c.slowdown < slowdownMax {
-			c.slowdown *= 2
-		}
-		c.announce(nil)
-		c.setLink(found)
-		c.flush()
+		return
 	}
+	c.pool.giveUp(now)
+	c.announce(err)
+	c.lost.requests = nil
+	if s != nil {
+		s.failWaiters(err)
+		if s.id == 0 || s.checkDeadline() <= 0 {
+			s.end("")
+		}
+	}
+}
+
+func (c *Client) adopt(found *link) {
+	if c.link != nil && !c.isLinkHealthy() && proto.Equal(c.link.hello.Leader, found.hello.Leader) && c.slowdown < slowdownMax {
+		c.slowdown *= 2
+	}
+	c.announce(nil)
+	c.setLink(found)
+	c.flush()
 }
 
 // announce wakes the reads that wait for a link.
@@ -302,67 +307,73 @@ func (c *Client) announce(err error) {
 }
 
 func (c *Client) setLink(l *link) {
-	if old := c.link; old != nil {
-		close(old.closed)
-		if c.finder.kept[old.hello.NodeId] != old {
-			go old.socket.Close() // It waits for the goroutines that use the socket.
-		}
+	if c.link != nil {
+		c.closeLink(c.link)
 	}
 	c.link = l
 	if c.session != nil {
 		c.session.detach()
 	}
 	if l != nil {
-		l.wake, l.closed = make(chan struct{}, 1), make(chan struct{})
 		l.pending, l.heardAt = map[uint32]request{}, time.Now()
 		c.lost.isSupported = c.lost.isSupported || l.hello.FeatureLevel >= 6
-		l.writer.Add(1)
-		go c.readLoop(l)
-		go c.writeLoop(l)
 	}
 }
 
-// disconnect drops a link. The session repeats its unanswered requests on the next one.
-func (c *Client) disconnect(l *link, reason, hint string) {
-	if c.link == l {
-		c.finder.onLost(l, reason, hint, c.clock())
-		c.setLink(nil)
-		notify(c.wake)
-	}
-}
-
-// onLeaderLost is like disconnect, but the search may keep the connection. Only the link's readLoop
-// may call it, because a poll will read next.
-func (c *Client) onLeaderLost(l *link, reason, hint string) {
-	c.finder.onLost(l, reason, hint, c.clock())
-	c.finder.takeBack(l, c.clock())
+// dropLink gives up the link in use. The session repeats its unanswered requests on the next one.
+// hint may be nil.
+func (c *Client) dropLink(reason string, hint *pb.LeaderHint) {
+	c.pool.book.errors[c.link.address.endpoint] = reason
+	c.pool.search(hint, c.clock())
 	c.setLink(nil)
 	notify(c.wake)
 }
 
-func (c *Client) onFrame(l *link, f frame) {
+// onLeaderLost is like dropLink, but the pool may keep the connection.
+func (c *Client) onLeaderLost(l *link, reason string, hint *pb.LeaderHint) {
+	if l.offers(featurePoll) {
+		l.owner, l.out = c.pool.takeBack(l, c.clock()), l.out[:0]
+	}
+	c.dropLink(reason, hint)
+}
+
+// hintOf never returns nil, because an error without a hint also ends the leader that a relay has named.
+func hintOf(message interface{ GetLeader() *pb.LeaderHint }) *pb.LeaderHint {
+	hint := message.GetLeader()
+	setDefault(&hint, &pb.LeaderHint{})
+	return hint
+}
+
+// onFrame handles a frame on the link in use.
+func (c *Client) onFrame(l *link, f frame, now time.Time) {
+	if f.op == opHello { // The node has sent it while the link was still a spare.
+		return
+	}
+	if f.op != opWatch && f.op != opStatus { // A relaying node answers these without the leader.
+		l.heardAt = now
+	}
 	if f.id != 0 {
 		c.onReply(l, f)
 		return
 	}
 	switch m := f.message.(type) {
 	case *pb.Reason:
-		c.disconnect(l, string(m.Message), l.leader)
+		c.dropLink(string(m.Message), nil)
 	case *pb.NotLeader:
-		c.onLeaderLost(l, "the node is no longer the leader", addressOf(m.Leader))
+		c.onLeaderLost(l, "the node is no longer the leader", hintOf(m))
 	case interface{ GetSessionId() uint64 }:
 		if s := c.session; s != nil && s.id != 0 && s.id == m.GetSessionId() {
 			s.onPush(f.message)
 		}
 	default:
-		c.disconnect(l, "the node sent an unexpected frame", l.leader)
+		c.dropLink("the node sent an unexpected frame", nil)
 	}
 }
 
 func (c *Client) onReply(l *link, f frame) {
 	r, ok := l.take(f)
 	if !ok {
-		c.disconnect(l, "the node sent a reply that matches no request", l.leader)
+		c.dropLink("the node sent a reply that matches no request", nil)
 		return
 	}
 	if f.id == l.testID {
@@ -371,18 +382,19 @@ func (c *Client) onReply(l *link, f frame) {
 	}
 	refusal, _ := f.message.(*pb.Error)
 	if code := refusal.GetCode(); code == pb.ErrorCode_ERROR_CODE_NOT_LEADER || code == pb.ErrorCode_ERROR_CODE_UNAVAILABLE {
-		c.onLeaderLost(l, string(refusal.Message), addressOf(refusal.Leader))
+		c.onLeaderLost(l, string(refusal.Message), hintOf(refusal))
 		return
 	}
 	if refusal != nil && (needsOtherLink(refusal) || c.fallsBack(l, f.op, refusal)) {
-		c.disconnect(l, string(refusal.Message), addressOf(refusal.Leader))
+		c.dropLink(string(refusal.Message), hintOf(refusal))
 		return
 	}
 	if f.op != opPing && f.op != opWatch && f.op != opStatus {
-		c.finder.onProgress()
+		c.pool.onServed()
 	}
 	isRenewal := refusal == nil && (f.op == opOpen || f.op == opAttach || f.op == opKeepAlive)
-	if isRenewal && time.Since(l.membersAt) > membersAgeMax {
+	isFailover := f.op == opAttach && l.isReused && !l.isRelay() // The leader is busy with the other clients.
+	if isRenewal && !isFailover && time.Since(l.membersAt) > membersAge {
 		l.membersAt = time.Now()
 		l.send(opStatus, &pb.StatusRequest{}, c.onStatus)
 	}
@@ -399,10 +411,8 @@ func (c *Client) onReply(l *link, f frame) {
 func (c *Client) onStatus(reply proto.Message) {
 	c.link.roundTrip = clamp(time.Since(c.link.membersAt), 0, c.link.roundTrip)
 	if status, ok := reply.(*pb.StatusReply); ok {
-		c.finder.learned, c.finder.members = nil, nil
+		c.pool.onMembers(status, c.clock())
 		for _, member := range status.Members {
-			c.finder.members = append(c.finder.members, addressOf(member))
-			c.finder.learn(addressOf(member))
 			c.dialer.prefetch(hostOf(addressOf(member)))
 		}
 	}
@@ -427,7 +437,7 @@ func (c *Client) fallsBack(l *link, op opcode, refusal *pb.Error) bool {
 	if l.isAccepted || refusal.Code != pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED {
 		return false
 	}
-	if l.wasKept { // Its credentials may be outdated.
+	if l.isReused { // Its credentials may be outdated.
 		return true
 	}
 	principal := l.identity.principal()
@@ -436,7 +446,7 @@ func (c *Client) fallsBack(l *link, op opcode, refusal *pb.Error) bool {
 		retries = hasOther && c.session != nil && c.clock() < c.session.lease.deadline()
 	}
 	if retries {
-		principal.refuse(l.address, errors.New(string(refusal.Message)))
+		principal.refuse(l.address.endpoint, errors.New(string(refusal.Message)), false)
 	}
 	return retries
 }
@@ -446,7 +456,7 @@ func (c *Client) describeOutage() string {
 	if s := c.session; s != nil && s.overload != "" && c.link != nil {
 		return s.overload
 	}
-	return c.finder.describeErrors()
+	return c.pool.book.describeErrors()
 }
 
 func retryAfter(refusal *pb.Error) time.Duration {

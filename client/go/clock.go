@@ -40,10 +40,7 @@ func clamp(d, least, most time.Duration) time.Duration {
 	if d < least {
 		return least
 	}
-	if d > most {
-		return most
-	}
-	return d
+	return min(d, most)
 }
 
 // pause waits for d, or until ctx ends.

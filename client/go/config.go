@@ -190,15 +190,6 @@ func appendNew(list []string, value string) []string {
 	return append(list, value)
 }
 
-func contains(list []string, value string) bool {
-	for _, each := range list {
-		if each == value {
-			return true
-		}
-	}
-	return false
-}
-
 // warn logs without blocking, so that a slow logger cannot delay a renewal. It returns a channel
 // that is closed when the logger has returned.
 func (c *Config) warn(format string, args ...any) <-chan struct{} {
@@ -210,10 +201,11 @@ func (c *Config) warn(format string, args ...any) <-chan struct{} {
 	return logged
 }
 
-// awaitWarning waits briefly for a warning, which would be lost if the program exited first.
-func awaitWarning(logged <-chan struct{}) {
+// awaitDone waits briefly for something that is prompt unless the application's code or a file
+// system hangs, such as a warning that would be lost if the program exited first.
+func awaitDone(done <-chan struct{}) {
 	select {
-	case <-logged:
-	case <-time.After(logWaitMax):
+	case <-done:
+	case <-time.After(doneWaitMax):
 	}
 }

@@ -73,7 +73,7 @@ func TestCredentialFallsBack(t *testing.T) {
 	expect(t, err)
 	choose := func(node string, wanted byte) *version {
 		t.Helper()
-		v := token.choose(node)
+		v := token.choose(node, false)
 		if got := v.value.([]byte); got[0] != wanted || len(got) != 16 {
 			t.Fatalf("got %q for node %s", got, node)
 		}
@@ -90,13 +90,38 @@ func TestCredentialFallsBack(t *testing.T) {
 	choose("a", '1')
 	expectWarning("cannot reload")
 	write("2")
-	choose("a", '2').refuse("a", os.ErrPermission)
+	choose("a", '2').refuse("a", os.ErrPermission, false)
 	expectWarning("falls back")
 	choose("b", '2')
-	choose("a", '1').refuse("a", os.ErrPermission)
+	choose("a", '1').refuse("a", os.ErrPermission, false)
 	choose("a", '2').accept()
-	choose("a", '2').refuse("a", os.ErrPermission)
+	choose("a", '2').refuse("a", os.ErrPermission, false)
 	choose("a", '2')
+}
+
+func TestWarningsThatASpareHasSwallowedAppearAtTheNextDial(t *testing.T) {
+	path, warnings := filepath.Join(t.TempDir(), "token"), make(chan string, 10)
+	write := func(text string) { expect(t, os.WriteFile(path, []byte(strings.Repeat(text, 16)), 0o600)) }
+	write("1")
+	config := &Config{Logf: func(format string, args ...any) { warnings <- fmt.Sprintf(format, args...) }}
+	token, err := newCredential(config, "token file", parseToken, path)
+	expect(t, err)
+	expectAtNextDial := func(text string) {
+		t.Helper()
+		if token.choose("a", true) != token.working || token.loadError != "" || token.newest.isReported {
+			t.Fatal("a spare has warned, or does not fall back")
+		}
+		token.choose("a", false)
+		if warning := receive(t, warnings); !strings.Contains(warning, text) {
+			t.Error(warning)
+		}
+	}
+
+	write("")
+	expectAtNextDial("cannot reload")
+	write("2")
+	token.choose("a", true).refuse("a", os.ErrPermission, true)
+	expectAtNextDial("falls back to the previous one: a: permission denied")
 }
 
 func TestSleepCounterCountsOnlyForwardJumps(t *testing.T) {

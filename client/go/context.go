@@ -100,7 +100,7 @@ func outerHolds(ctx context.Context) (holds []outerHold) {
 		client.mu.Lock()
 		defer client.mu.Unlock()
 		if a.stage == stageHeld && !a.isOver && len(holds) < enclosingMax {
-			holds = append(holds, outerHold{a, client.finder.clusterID})
+			holds = append(holds, outerHold{a, client.pool.probe.clusterID})
 		}
 	}
 	add(c.lock.acquire)

@@ -41,6 +41,7 @@ type version struct {
 	files      [][]byte
 	value      any
 	refusedAt  map[string]time.Time // by the address of the node
+	refusal    string               // the last one with a known reason
 	isReported bool
 }
 
@@ -100,21 +101,33 @@ func toUTF8(content []byte) []byte {
 	return bytes.TrimPrefix(content, []byte("\uFEFF"))
 }
 
-// reload reads the files again, unless one is a pipe or the like, which could block.
-func (c *credential) reload() {
-	for _, path := range c.paths {
-		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-			return
-		}
+// reload reads the files again, unless one is a pipe or the like, which could block. It returns
+// the newest version. Here and below, isQuiet is set for a spare, which leaves warnings to the next dial.
+func (c *credential) reload(isQuiet bool) *version {
+	if c == nil {
+		return nil
 	}
-	loaded, err := c.load()
+	isSpecial := some(c.paths, func(path string) bool {
+		info, err := os.Stat(path)
+		return err == nil && !info.Mode().IsRegular()
+	})
+	if !isSpecial {
+		loaded, err := c.load()
+		c.onLoaded(loaded, err, isQuiet)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.newest
+}
+
+func (c *credential) onLoaded(loaded *version, err error, isQuiet bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
-		if err.Error() != c.loadError {
+		if err.Error() != c.loadError && !isQuiet {
+			c.loadError = err.Error()
 			c.config.warn("cannot reload the %s %s, so the previous one stays in use: %v", c.kind, c.paths[0], err)
 		}
-		c.loadError = err.Error()
 		return
 	}
 	c.loadError = ""
@@ -127,14 +140,15 @@ func (c *credential) reload() {
 
 // choose returns the version for a dial: the newest, unless it is the one that this node has just
 // refused.
-func (c *credential) choose(address string) *version {
+func (c *credential) choose(address string, isQuiet bool) *version {
 	if c == nil {
 		return nil
 	}
-	c.reload()
+	c.reload(isQuiet)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if at := c.newest.refusedAt[address]; time.Since(at) < refusalMemory && at.After(c.working.refusedAt[address]) {
+		c.newest.reportRefusal(isQuiet)
 		return c.working
 	}
 	return c.newest
@@ -142,7 +156,7 @@ func (c *credential) choose(address string) *version {
 
 // refuse records that the version has failed at a node. If reason is nil, the failure may have had
 // another cause, and is not reported.
-func (v *version) refuse(address string, reason error) {
+func (v *version) refuse(address string, reason error, isQuiet bool) {
 	if v == nil {
 		return
 	}
@@ -155,10 +169,17 @@ func (v *version) refuse(address string, reason error) {
 		}
 	}
 	v.refusedAt[address] = time.Now()
-	if reason != nil && v != c.working && !v.isReported {
+	if reason != nil {
+		v.refusal = fmt.Sprintf("%s: %v", address, reason)
+		v.reportRefusal(isQuiet)
+	}
+}
+
+// reportRefusal warns once for each new version. The caller holds credential.mu.
+func (v *version) reportRefusal(isQuiet bool) {
+	if c := v.of; v.refusal != "" && v != c.working && !v.isReported && !isQuiet {
 		v.isReported = true
-		c.config.warn("the new %s %s does not work, so the client falls back to the previous one: %s: %v",
-			c.kind, c.paths[0], address, reason)
+		c.config.warn("the new %s %s does not work, so the client falls back to the previous one: %s", c.kind, c.paths[0], v.refusal)
 	}
 }
 

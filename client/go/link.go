@@ -1,9 +1,6 @@
 package lockd
 
 import (
-	"net"
-	"runtime"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -11,32 +8,48 @@ import (
 	"lockd/internal/pb"
 )
 
-// A link is a connection to a node after the hellos. One goroutine reads it, and one writes it.
-type link struct {
-	address   string
-	identity  identity
-	socket    net.Conn // closed instead of stream, because closing a TLS connection can block
-	stream    net.Conn
-	reader    frameReader
-	roundTrip time.Duration // an upper estimate, from the times that the hello and Status took
-	hello     *pb.ServerHello
-	leader    string // the address that a follower has named, or ""
-	wasKept   bool   // The hello is the reply to a poll.
-	writer    sync.WaitGroup
+// A linkState is the state of a link in the pool.
+type linkState int
 
-	// Client.mu guards these fields.
-	out        []byte
-	wake       chan struct{} // signals that out has bytes
-	closed     chan struct{}
+const (
+	stateDialing linkState = iota
+	stateConnected
+	stateAnswered // The pool has yet to look at the hello.
+	stateSpare
+	statePolled
+)
+
+// A link is the protocol state of one connection to a node. Client.mu guards it.
+type link struct {
+	*connection
+	address   *address
+	hello     *pb.ServerHello // the last one, or nil
+	node      uint64          // before the hello, the expected one or zero
+	isReused  bool            // It has waited in the pool, so its credentials may be outdated.
+	roundTrip time.Duration   // an upper estimate, from the times that the hello and Status took
+
+	// These fields serve the link in use.
 	lastID     uint32
 	pending    map[uint32]request
 	owed       int // pending requests that the node should answer at once
 	owedSince  time.Time
 	heardAt    time.Time
 	isAccepted bool      // The cluster has served a request, so the identity works.
-	isPolled   bool      // A poll has taken over the connection.
 	testID     uint32    // of the unanswered ping of testLiveness, or 0
 	membersAt  time.Time // when the node was last asked for the members
+
+	// Only the pool uses the rest. The times are those of Client.clock.
+	state      linkState
+	dialedAt   time.Duration
+	answeredAt time.Duration
+	since      time.Duration // when it was dialed or polled
+	dueAt      time.Duration // when to poll it if it is a spare, and otherwise when to close it
+	overdueAt  time.Duration // From then on, it counts as absent.
+	relayAt    time.Duration // until when it must not relay to the leader that it has failed to reach
+	isShort    bool          // the last dial that its address may have
+	isAwaited  bool          // A second dial to its address would not help.
+	isUnheard  bool          // It is a spare, and has not answered in this search.
+	isOutdated bool          // A connection with newer credentials should replace it.
 }
 
 // A request awaits its reply, which is a *pb.Error or has the type in messageOf. If the link
@@ -46,7 +59,34 @@ type request struct {
 	onReply func(proto.Message)
 }
 
-func (l *link) isLeader() bool { return l.hello.Leader.GetNodeId() == l.hello.NodeId }
+func newLink(a *address, now time.Duration) *link {
+	return &link{address: a, dialedAt: now, since: now, dueAt: never, overdueAt: never, relayAt: -never}
+}
+
+// renewed returns a spare for the same connection, without the pending requests.
+func (l *link) renewed(now time.Duration) *link {
+	spare := newLink(l.address, now)
+	spare.connection, spare.hello, spare.node, spare.roundTrip = l.connection, l.hello, l.node, l.roundTrip
+	spare.state, spare.dueAt = stateSpare, now
+	return spare
+}
+
+func (l *link) offers(feature uint64) bool { return l.hello.Features&feature != 0 }
+
+// isRelay reports whether the node would have to forward requests to the leader.
+func (l *link) isRelay() bool { return l.hello.Leader.GetNodeId() != l.hello.NodeId }
+
+func (l *link) onPolled(patience, now time.Duration) {
+	l.state, l.since, l.overdueAt, l.dueAt = statePolled, now, now+patience, now+pollTimeout+l.roundTrip
+}
+
+func (l *link) onHello(hello *pb.ServerHello, now time.Duration) {
+	if l.isReused = l.hello != nil; !l.isReused {
+		l.address.node, l.roundTrip = hello.NodeId, min((now-l.dialedAt)/2, roundTripMax)
+	}
+	l.hello, l.node, l.answeredAt = hello, hello.NodeId, now
+	l.state, l.dueAt, l.overdueAt, l.isUnheard = stateAnswered, never, never, false
+}
 
 func (l *link) send(op opcode, message proto.Message, onReply func(proto.Message)) {
 	for isUsed := true; isUsed; {
@@ -90,60 +130,5 @@ func (l *link) testLiveness() {
 	if l.testID == 0 {
 		l.send(opPing, &pb.PingRequest{}, nil)
 		l.testID = l.lastID
-	}
-}
-
-func (c *Client) writeLoop(l *link) {
-	defer l.writer.Done()
-	var batch []byte
-	for {
-		select {
-		case <-l.wake:
-		case <-l.closed:
-			return
-		}
-		// Goroutines that are ready to run add their requests first, so that one write sends all.
-		runtime.Gosched()
-		c.mu.Lock()
-		batch, l.out = l.out, batch[:0]
-		c.mu.Unlock()
-		if _, err := l.stream.Write(batch); err != nil {
-			c.mu.Lock()
-			c.disconnect(l, err.Error(), l.leader)
-			c.mu.Unlock()
-			return
-		}
-	}
-}
-
-func (c *Client) readLoop(l *link) {
-	for {
-		f, err := l.reader.next()
-		c.mu.Lock()
-		for now := time.Now(); err == nil && c.link == l; {
-			if f.op != opWatch && f.op != opStatus { // A relaying node answers these without the leader.
-				l.heardAt = now
-			}
-			c.onFrame(l, f)
-			if !l.reader.hasFrame() {
-				break
-			}
-			f, err = l.reader.next()
-		}
-		if err != nil {
-			c.disconnect(l, describeNetworkError(err), l.leader)
-		}
-		if c.finder.isSearching() && c.isLinkHealthy() { // The node was only slow.
-			c.finder.stop()
-		}
-		c.flush()
-		if c.isClosing {
-			notify(c.wake)
-		}
-		isCurrent := c.link == l
-		c.mu.Unlock()
-		if !isCurrent {
-			return
-		}
 	}
 }

@@ -33,10 +33,11 @@ func TestShortWaitsConnectAlthoughAnEndpointIsSilent(t *testing.T) {
 	expect(t, err)
 	defer silent.Close()
 	client := newFakeNode(t, usual).client
-	client.finder.endpoints = append(client.finder.endpoints, silent.Addr().String())
+	book := &client.pool.book
+	book.endpoints = append(book.endpoints, &address{endpoint: silent.Addr().String(), isEndpoint: true})
 	await(t, "a request succeeds", func() bool {
-		time.Sleep(probeGrace)
-		ctx, cancel := context.WithTimeout(background, probeGrace/3)
+		time.Sleep(stragglerTimeout)
+		ctx, cancel := context.WithTimeout(background, stragglerTimeout/3)
 		defer cancel()
 		return receive(t, start(ctx, client, "a")) == nil
 	})
@@ -102,7 +103,7 @@ func TestReplyOfASlowLeaderEndsTheSearch(t *testing.T) {
 	hold(t, client, "a")
 	client.mu.Lock()
 	defer client.mu.Unlock()
-	if client.finder.isSearching() && client.isLinkHealthy() {
+	if client.pool.isSearching() && client.isLinkHealthy() {
 		t.Error("the search continues")
 	}
 }

@@ -12,7 +12,7 @@ import (
 const (
 	requeuePause  = 50 * time.Millisecond
 	cancelWaitMax = 100 * time.Millisecond
-	logWaitMax    = time.Second
+	doneWaitMax   = time.Second
 	enclosingMax  = 64
 )
 
@@ -298,7 +298,7 @@ func (l *Lock) unlock(isUnused bool) error {
 		if !a.isOver || a.isUnconfirmed {
 			logged := c.config.warn("the release of %q is not confirmed, and continues: %s", a.request.GetName(), c.describeOutage())
 			c.mu.Unlock()
-			awaitWarning(logged)
+			awaitDone(logged)
 			c.mu.Lock()
 		}
 	}
@@ -308,7 +308,7 @@ func (l *Lock) unlock(isUnused bool) error {
 			notify(c.wake)
 			<-c.closed.done
 		}
-		awaitWarning(logged)
+		awaitDone(logged)
 		c.mu.Lock()
 	}
 	return a.err

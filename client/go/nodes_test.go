@@ -211,7 +211,7 @@ func (c *cluster) killLeader(client *Client) {
 		client.mu.Lock()
 		defer client.mu.Unlock()
 		for i, address := range c.endpoints {
-			if client.link != nil && client.link.address == address {
+			if client.link != nil && client.link.address.endpoint == address {
 				return c.nodes[i].Process.Kill() == nil
 			}
 		}

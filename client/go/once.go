@@ -129,7 +129,7 @@ func (c *Client) warnOfKey(key string) {
 		return
 	}
 	if _, hasWarned := c.warnedKeys.LoadOrStore(part, true); !hasWarned {
-		awaitWarning(c.config.warn("period key %q %s", key, problem))
+		awaitDone(c.config.warn("period key %q %s", key, problem))
 	}
 }
 

@@ -95,7 +95,7 @@ func (c *Client) read(ctx context.Context, subject string, op opcode, message pr
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	setDefault(&cause, c.finder.describeErrors())
+	setDefault(&cause, c.pool.book.describeErrors())
 	return nil, fail(ErrUnavailable, "%s: %s", subject, cause)
 }
 
@@ -113,7 +113,7 @@ func (c *Client) readOnce(ctx context.Context, op opcode, message proto.Message)
 		l.send(op, message, func(reply proto.Message) { replies <- reply })
 	} else if l != nil {
 		replies <- &pb.Error{Code: pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED, RetryAfterMs: 100,
-			Message: []byte(l.address + " has not replied to this client's earlier requests")}
+			Message: []byte(l.address.endpoint + " has not replied to this client's earlier requests")}
 	}
 	c.mu.Unlock()
 	select {
