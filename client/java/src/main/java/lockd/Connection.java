@@ -10,12 +10,14 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.Socket;
+import java.net.SocketOption;
 import java.security.GeneralSecurityException;
 import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
@@ -26,50 +28,78 @@ import javax.net.ssl.SSLPeerUnverifiedException;
 import javax.net.ssl.SSLSocket;
 
 /**
- * A socket with a thread that connects and reads, and a thread that writes. The application's threads use the socket
- * only in {@link #tryWrite}, so they never block on it, and interrupting them cannot close it.
+ * A socket with a thread that connects and reads and, once it has been in use, a thread that writes. The application's
+ * threads use the socket only in {@link #tryWrite}, so they never block on it, and interrupting them cannot close it.
  */
 final class Connection {
   private static final int DIRECT_BYTES_MAX = 2048; // fits into the smallest send buffer, even with TLS
   private static final int DNS_NAME = 2; // a type of subject alternative name
+  // By name, because the constants are in the module jdk.net, which a runtime may lack. The times are in seconds.
+  private static final Map<String, Integer> KEEP_ALIVE = Map.of("TCP_KEEPIDLE", 20, "TCP_KEEPINTERVAL", 5, "TCP_KEEPCOUNT", 3);
 
   /** How far a dial is. A JVM with little CPU time can spend seconds on preparing its first handshake. */
   enum Stage { PREPARING, WAITING, ANSWERED }
 
   private final ByteArrayOutputStream unsent = new ByteArrayOutputStream();
   private final ReentrantLock writeMutex = new ReentrantLock();
-  private volatile Consumer<Exception> onFailure;
-  private volatile OutputStream out;
+  private volatile Runnable onProgress;
+  private volatile Consumer<Throwable> onFailure;
+  private volatile OutputStream out; // set after the hello
   private volatile boolean isIdle;
   private volatile boolean isClosed;
   private volatile Socket socket;
   private volatile Thread writer;
+  private boolean hasWriter; // The engine's monitor guards it.
   volatile Stage stage = Stage.WAITING;
   /** Set once the TCP connection exists. */
   volatile Credentials.Choice credentials;
+  /** The credentials that this connection or its replacement has tried. */
+  volatile Credentials.Version versionTried;
+  /** A socket could not be created, which is how a lack of descriptors shows. */
+  volatile boolean lacksSocket;
   /** The link that uses the connection now. The engine's monitor guards it. */
   Link link;
 
-  /** Connects, and sends the hello. The callbacks run on the connection's threads, possibly after {@link #close}. */
-  void start(Link dial, Settings settings, long clusterId, Consumer<List<Frame>> onFrames,
-      Consumer<Exception> onFailure) {
+  /**
+   * Returns the task that connects, sends the hello and reads. The callbacks run on the connection's threads, possibly
+   * after {@link #close}. {@code onProgress} runs when the node has accepted the connection, and when it begins to answer.
+   */
+  Runnable prepare(Link dial, Settings settings, long clusterId, Runnable onProgress, Consumer<List<Frame>> onFrames,
+      Consumer<Throwable> onFailure) {
+    this.onProgress = onProgress;
     this.onFailure = onFailure;
     stage = Stage.PREPARING;
-    Threads.NEW.execute(() -> {
+    return () -> {
       try {
-        Credentials.Choice choice = settings.credentials().choose(dial.refusals);
+        Credentials.Choice choice = settings.credentials().choose(dial.refusals, dial.isQuiet);
+        versionTried = choice.version();
         Socket stream = open(dial.address, settings.certifiedHosts(dial.address.endpoint), choice);
+        stream.getOutputStream().write(Frame.encode(Frame.HELLO, 0, Requests.hello(clusterId, choice.token())));
         out = stream.getOutputStream();
-        out.write(Frame.encode(Frame.HELLO, 0, Requests.hello(clusterId, choice.token())));
-        Threads.NEW.execute(this::runWriter);
         Frame.Reader reader = new Frame.Reader(stream.getInputStream());
-        while (!isClosed) onFrames.accept(reader.read());
-      } catch (IOException | GeneralSecurityException | RuntimeException e) {
+        while (true) onFrames.accept(reader.read()); // It throws once the socket is closed.
+      } catch (IOException | GeneralSecurityException | RuntimeException | OutOfMemoryError e) {
         onFailure.accept(e);
       } finally {
         close();
       }
-    });
+    };
+  }
+
+  /** Call it before the first request. If the process has no thread left, the connection fails. */
+  void startWriter() {
+    if (!hasWriter) hasWriter = Threads.tryStart(Threads.NEW, this::runWriter);
+    if (!hasWriter) close();
+  }
+
+  /** A spare has no writer thread, so each poll gets its own. If there is none, the poll becomes overdue. */
+  void sendPoll() {
+    send(Frame.encode(Frame.HELLO, 0, new byte[0]));
+    if (hasWriter) {
+      flush();
+    } else if (out != null) {
+      Threads.tryStart(Threads.NEW, this::write);
+    }
   }
 
   /** Buffers a frame until the next {@link #flush}. */
@@ -143,7 +173,7 @@ final class Connection {
   }
 
   /** A handshake verifies one host, so each further host that the certificate may have takes another connection. */
-  private Socket open(LeaderFinder.Address address, List<String> hosts, Credentials.Choice choice)
+  private Socket open(Address address, List<String> hosts, Credentials.Choice choice)
       throws IOException, GeneralSecurityException {
     if (!address.endpoint.isIpAddress()) stage = Stage.WAITING;
     List<InetAddress> ips = address.inTurn(new ArrayList<>(address.resolver.resolve()));
@@ -151,6 +181,7 @@ final class Connection {
     for (String host : hosts) {
       connect(ips, address.endpoint.port());
       credentials = choice;
+      onProgress.run();
       try {
         return choice.tls() == null ? socket : secure(choice.tls(), new Endpoint(host, address.endpoint.port()));
       } catch (SSLException e) {
@@ -168,9 +199,9 @@ final class Connection {
       socket = new NodeSocket();
       if (isClosed) break;
       try {
-        socket.setTcpNoDelay(true);
+        create();
         stage = Stage.WAITING;
-        socket.connect(new InetSocketAddress(address, port)); // The finder closes a dial that takes too long.
+        socket.connect(new InetSocketAddress(address, port)); // The pool closes a dial that takes too long.
         stage = Stage.PREPARING;
         return;
       } catch (IOException e) {
@@ -181,7 +212,33 @@ final class Connection {
     throw failure;
   }
 
+  private void create() throws IOException {
+    try {
+      socket.setTcpNoDelay(true); // The first option makes the JDK ask for a descriptor.
+    } catch (IOException e) {
+      lacksSocket = !isClosed;
+      throw e;
+    }
+  }
+
+  /** A spare sends nothing, so only TCP keep-alive notices that the node's host has rebooted. */
+  private void probeWhileIdle() throws IOException {
+    socket.setKeepAlive(true);
+    for (SocketOption<?> option : socket.supportedOptions()) {
+      if (KEEP_ALIVE.containsKey(option.name())) trySet(option, KEEP_ALIVE.get(option.name()));
+    }
+  }
+
+  private <T> void trySet(SocketOption<T> option, Integer value) {
+    try {
+      socket.setOption(option, option.type().cast(value));
+    } catch (IOException | UnsupportedOperationException e) {
+      // The system's default applies.
+    }
+  }
+
   private Socket secure(SSLContext context, Endpoint endpoint) throws IOException, GeneralSecurityException {
+    probeWhileIdle();
     String host = endpoint.host().replaceFirst("\\.$", ""); // The JDK sends no server name that ends with a dot.
     SSLSocket tls = (SSLSocket) context.getSocketFactory().createSocket(socket, host, endpoint.port(), true);
     SSLParameters parameters = tls.getSSLParameters();
@@ -227,7 +284,10 @@ final class Connection {
         public int read(byte[] bytes, int offset, int length) throws IOException {
           if (stage == Stage.PREPARING) stage = Stage.WAITING;
           int count = in.read(bytes, offset, length);
-          if (stage == Stage.WAITING) stage = Stage.ANSWERED;
+          if (stage == Stage.WAITING && count > 0) {
+            stage = Stage.ANSWERED;
+            onProgress.run();
+          }
           return count;
         }
       };
@@ -241,7 +301,7 @@ final class Connection {
           try {
             this.out.write(bytes, offset, length);
           } catch (IOException e) {
-            if (writer != null) throw e; // It starts after the hello.
+            if (Connection.this.out != null) throw e;
           }
         }
       };

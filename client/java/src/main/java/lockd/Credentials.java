@@ -37,20 +37,26 @@ final class Credentials {
   }
 
   /** The contents of the files. Each part may be null. */
-  private record Version(String authority, String certificate, String key, String token) {}
+  record Version(String authority, String certificate, String key, String token) {}
 
-  /** The credentials of one connection. {@code tls} is null for plain TCP. */
-  record Choice(Version version, SSLContext tls, byte[] token, boolean isNewest, boolean hasAlternatives,
-      boolean mayFallBack) {}
+  /**
+   * The credentials of one connection. {@code tls} is null for plain TCP, and {@code working} is the version that had
+   * last worked when they were chosen. After the last combination, the next refusal starts again with the newest.
+   */
+  record Choice(Version version, Version working, SSLContext tls, byte[] token, boolean isNewest, boolean isLast,
+      boolean hasAlternatives, boolean mayFallBack) {}
+
+  final boolean hasTls;
 
   private final Sources sources;
   private final Map<Version, SSLContext> contexts = new HashMap<>();
-  private Version newest;
+  private volatile Version newest;
   private volatile Version working;
   private String lastWarning = "";
 
   Credentials(Sources sources) {
     this.sources = sources;
+    hasTls = sources.context != null || sources.authority != null;
     checkSecretPath("the key or LOCKD_KEY", sources.key);
     checkSecretPath("tokenFile or LOCKD_TOKEN_FILE", sources.tokenFile);
     try {
@@ -62,9 +68,12 @@ final class Credentials {
     }
   }
 
-  /** Returns the credentials for a node that has refused so many dials in a row. It blocks while it reads the files. */
-  synchronized Choice choose(int refusals) throws IOException, GeneralSecurityException {
-    reload();
+  /**
+   * Returns the credentials for a node that has refused so many dials in a row. It blocks while it reads the files. A
+   * quiet call leaves the warning about an unusable file to the next other call.
+   */
+  synchronized Choice choose(int refusals, boolean isQuiet) throws IOException, GeneralSecurityException {
+    reload(isQuiet);
     Version old = working;
     List<Version> versions = new ArrayList<>();
     for (String authority : new String[] {newest.authority, old.authority}) {
@@ -76,20 +85,22 @@ final class Credentials {
       }
     }
     contexts.keySet().retainAll(versions);
-    Version chosen = versions.get(refusals % versions.size());
+    int index = refusals % versions.size();
+    Version chosen = versions.get(index);
     boolean isNewPrincipal = !Objects.equals(chosen.certificate, old.certificate)
         || !Objects.equals(chosen.token, old.token);
-    return new Choice(chosen, context(chosen), chosen.token == null ? new byte[0] : chosen.token.getBytes(UTF_8),
-        chosen.equals(newest), versions.size() > 1, isNewPrincipal && refusals < versions.size());
+    return new Choice(chosen, old, context(chosen), chosen.token == null ? new byte[0] : chosen.token.getBytes(UTF_8),
+        chosen.equals(newest), index == versions.size() - 1, versions.size() > 1, isNewPrincipal && refusals < versions.size());
   }
 
   /** Records that a leader has served a request with these credentials. It never blocks. */
   void onAccepted(Choice choice) {
-    working = choice.version;
+    // A spare can be older than the credentials that have worked since its dial.
+    if (choice.working.equals(working) || choice.version.equals(newest)) working = choice.version;
   }
 
   /** Each credential that cannot be loaded keeps its last contents. */
-  private void reload() {
+  private void reload(boolean isQuiet) {
     List<String> problems = new ArrayList<>();
     for (int part = 0; part < 3; part++) {
       try {
@@ -102,6 +113,7 @@ final class Credentials {
         problems.add(describe(e));
       }
     }
+    if (isQuiet) return;
     String warning = String.join("; ", problems);
     if (!warning.isEmpty() && !warning.equals(lastWarning)) {
       Threads.warn(warning + "; using the previous contents", null);

@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.List;
+import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -18,12 +19,13 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import javax.net.ssl.SSLException;
+import lockd.Address.DialFailure;
 
 /**
  * The state of a client: one link to the leader, its sessions, and the timeouts of requests.
  *
- * <p>This object's monitor guards all of that, including LeaderFinder, Link, Session, Locks and Window. Callers, the
- * connections and a timer thread all enter through {@link #update}. Nothing blocks under the monitor, and no code of
+ * <p>This object's monitor guards all of that, including ConnectionPool, Spares, Link, Session, Locks and Window. Callers,
+ * the connections and a timer thread all enter through {@link #update}. Nothing blocks under the monitor, and no code of
  * the application runs there.
  */
 final class Engine {
@@ -41,10 +43,11 @@ final class Engine {
   final Wakeups wakeups = new Wakeups(this::flush, completions);
   /** The callbacks for jeopardy and loss. Each stays here until a thread could be started for it. */
   final List<Runnable> dueCallbacks = new ArrayList<>();
-  final LeaderFinder finder;
+  final ConnectionPool pool;
   final LostSessions lostSessions = new LostSessions();
   /** The latch of the last warning of an unconfirmed release, or null. */
   volatile CountDownLatch releaseWarning;
+  private final Spares spares;
   private final List<Session> sessions = new ArrayList<>(); // Only the last one can take new requests.
   private final List<Read> reads = new ArrayList<>();
   // One list for each thread that waits in close(), and so cannot close its holds.
@@ -52,6 +55,7 @@ final class Engine {
   private final CompletableFuture<Void> drained = new CompletableFuture<>();
   private final Consumer<Waiter> moveWaiter = waiter -> currentSession(this.now + REOPEN_PAUSE).locks.add(waiter);
   private volatile Link link;
+  private volatile Thread timer;
   private Throwable updateError; // what the last update has thrown, or null
   private long now;
   private long busyAt;
@@ -65,7 +69,8 @@ final class Engine {
 
   Engine(Settings settings) {
     this.settings = settings;
-    finder = new LeaderFinder(settings.endpoints(), this::connect, this::hasHolds);
+    pool = new ConnectionPool(settings, new Random(), this::connect, message -> Threads.warn(message, null));
+    spares = new Spares(pool, new SpareBudget(SpareBudget.Totals.PROCESS), settings.credentials(), this::hasHolds, Threads.NEW);
   }
 
   void submit(Waiter waiter) {
@@ -167,44 +172,61 @@ final class Engine {
 
   private void connect(Link dial) {
     Connection source = dial.connection;
-    source.start(dial, settings, finder.clusterId, frames -> onFrames(source, frames), e -> onFailure(source, e));
+    Runnable task = source.prepare(dial, settings, pool.probe.clusterId, () -> onProgress(dial),
+        frames -> onFrames(source, frames), e -> onFailure(source, e));
+    if (!dial.isQuiet) {
+      Threads.NEW.execute(task);
+    } else if (!Threads.tryStart(Threads.NEW, task)) { // A spare must not fail a call. Its dial times out.
+      source.stage = Connection.Stage.WAITING;
+      spares.budget.onShortage(now);
+    }
+  }
+
+  private void onProgress(Link dial) {
+    update(() -> {
+      if (!pool.links.contains(dial)) return;
+      if (dial.connection.stage == Connection.Stage.ANSWERED) {
+        pool.onHandshake(dial, hasHolds(), now);
+      } else {
+        pool.onConnected(dial, now);
+      }
+    });
   }
 
   private void onFrames(Connection source, List<Frame> frames) {
     update(() -> {
       try {
         for (Frame frame : frames) {
-          Link from = source.link;
-          // A relay answers these two without the leader.
-          if (frame.opcode() != Frame.WATCH && frame.opcode() != Frame.STATUS) from.heardAt = now;
-          if (from == link) {
+          if (source.link == link) {
             onFrame(frame);
-          } else if (finder.dials.contains(from)) {
-            finder.onFrame(from, frame, now);
+          } else if (pool.links.contains(source.link)) {
+            pool.onFrame(source.link, frame, now);
           }
         }
       } catch (ProtocolException e) {
-        disconnect(e.getMessage(), link.relayedTo());
+        disconnect(e.getMessage(), null);
       }
-      if (source.link == link && link.isAccepted) finder.onProgress();
     });
   }
 
-  private void onFailure(Connection source, Exception error) {
+  private void onFailure(Connection source, Throwable error) {
     String message = error.getMessage() == null ? error.toString() : error.getMessage();
     update(() -> {
       Link from = source.link;
       if (from == link) {
-        disconnect(message, link.relayedTo());
-      } else if (finder.dials.contains(from)) {
+        disconnect(message, null);
+      } else if (pool.links.contains(from)) {
+        if (source.lacksSocket) spares.budget.onShortage(now);
         // In TLS 1.3, a refused certificate can look like any broken connection.
-        Credentials.Choice used = from.connection.credentials;
+        Credentials.Choice used = source.credentials;
         boolean hasAlternatives = used != null && used.hasAlternatives();
-        if (hasAlternatives && from.hello == null && from.keptNode == 0) from.onRefused();
+        if (hasAlternatives && from.hello == null && (from.isQuiet || pool.isSearching())) from.onRefused();
         boolean isTlsError = error instanceof SSLException && !(error.getCause() instanceof IOException);
-        boolean isPermanent = (isTlsError && !hasAlternatives) || error instanceof ProtocolException;
-        finder.onFailure(from, isTlsError ? "TLS failed: " + message : message,
-            isPermanent ? LeaderFinder.Failure.PERMANENT : LeaderFinder.Failure.TRANSIENT, now);
+        // A search tries the credentials in turn for as long as it lasts. A spare rests after the last ones.
+        boolean mayRetry = hasAlternatives && !(from.isQuiet && used.isLast());
+        boolean isPermanent = (isTlsError && !mayRetry) || error instanceof ProtocolException;
+        pool.onFailure(from, isTlsError ? "TLS failed: " + message : message,
+            isPermanent ? DialFailure.PERMANENT : DialFailure.TRANSIENT, now);
       }
     });
   }
@@ -218,6 +240,7 @@ final class Engine {
         if (updateError != null) recover();
         change.run();
         endSessions();
+        spares.review(!sessions.isEmpty() && !drained.isDone(), now);
         maintainLink();
         if (link != null) lostSessions.send(link, now); // A try that follows must not find the client's own lost lock.
         for (Session session : sessions) session.step(link, !isClosed, now);
@@ -232,12 +255,15 @@ final class Engine {
       }
       if (isClosed && !drained.isDone() && mayCloseReturn()) {
         for (Session session : sessions) session.locks.timeOutReleases(Clock.NEVER);
+        stopPool();
         drained.complete(null);
       }
       if (!isTicking) {
         Threads.NEW.execute(this::tick);
         isTicking = true;
         dueAt = now;
+      } else if (poolDueAt() < dueAt) {
+        LockSupport.unpark(timer);
       }
     }
     wakeups.wakeAll();
@@ -250,7 +276,8 @@ final class Engine {
    */
   private void recover() {
     setLink(null);
-    finder.stop();
+    pool.stop();
+    if (pool.used != null) pool.used.connection.close(); // The error may have struck before it became the link.
     Throwable cause = updateError;
     updateError = null;
     if (now < nextWarningAt) return;
@@ -260,6 +287,7 @@ final class Engine {
 
   /** The timer thread. It ends when the client has nothing to do, so a client that is dropped leaks nothing. */
   private void tick() {
+    timer = Thread.currentThread();
     for (long pause = 0; pause >= 0; ) {
       try {
         Thread.interrupted();
@@ -280,17 +308,27 @@ final class Engine {
       busyAt = now;
     } else if (isClosed || link == null || now >= busyAt + IDLE_MAX) {
       setLink(null);
-      finder.stop();
+      stopPool();
       isTicking = false;
       if (isClosed) drained.complete(null);
       return -1;
     }
-    long pause = Math.min(TICK, finder.remaining(now));
+    long pause = Timers.clamp(poolDueAt() - now, 0, TICK);
     for (Session session : sessions) {
       pause = Math.min(pause, Math.min(session.remaining(now), session.locks.open.remaining(now)));
     }
     dueAt = now + pause;
     return pause;
+  }
+
+  /** An idle client stays at its relay. */
+  private long poolDueAt() {
+    return pool.links.isEmpty() && !hasWork() ? Clock.NEVER : pool.dueAt;
+  }
+
+  private void stopPool() {
+    spares.review(false, now);
+    pool.stop();
   }
 
   private Session currentSession(long startAt) {
@@ -346,7 +384,7 @@ final class Engine {
   }
 
   private void expire(Waiter waiter, Session session) {
-    boolean isQueued = waiter.wasQueued && session.isAttached && !finder.isSearching();
+    boolean isQueued = waiter.wasQueued && session.isAttached && !pool.isSearching();
     // Even a short wait gets the whole timeout for its first reply, because the client may have to connect first.
     long timeoutAt = waiter.submittedAt + settings.timeout();
     if (now >= waiter.waitUntil + REPLY_SLACK && (waiter.wasQueued || now >= timeoutAt)) {
@@ -392,7 +430,7 @@ final class Engine {
         return session.locks.window.overload;
       }
     }
-    String errors = finder.describeErrors();
+    String errors = pool.describeErrors();
     return errors.isEmpty() ? "no node responded" : errors;
   }
 
@@ -404,15 +442,20 @@ final class Engine {
     long timeout = Math.min(Math.max(settings.outageMax() / 6, 250 * MILLISECOND), 500 * MILLISECOND) * slowdown;
     if (link != null && !link.hello.isLeader()) timeout *= 2; // A relay has two hops.
     boolean isHealthy = link != null && now < link.silentSince() + timeout + link.roundTrip;
-    boolean mustSearch = !isHealthy && hasWork();
-    if (isHealthy && now >= link.silentSince() + timeout / 3) link.testLiveness(now);
-    if (mustSearch && link != null && !finder.isSearching()) finder.onLost(link, "no response", link.relayedTo(), now);
-    if (!mustSearch && finder.isSearching()) finder.stop();
-    if (!mustSearch && (!isHealthy || link.hello.isLeader())) return;
+    if (isHealthy) {
+      if (now >= link.silentSince() + timeout / 3) link.testLiveness(now);
+      if (pool.mode != ConnectionPool.Mode.SETTLED) pool.settle(link, now);
+    } else if (!hasWork()) {
+      pool.stop();
+    } else if (!pool.isSearching()) {
+      if (link != null) pool.book.errors.put(link.address, "no response");
+      pool.search(null, now);
+    }
+    if (now < poolDueAt()) return;
     try {
-      Link found = mustSearch ? finder.search(now) : finder.moveToLeader(now);
+      Link found = pool.step(now);
       if (found == null) return;
-      boolean wasOnlySlow = mustSearch && link != null && link.hello.leaderId() == found.hello.leaderId();
+      boolean wasOnlySlow = !isHealthy && link != null && link.hello.leaderId() == found.hello.leaderId();
       if (wasOnlySlow) slowdown = Math.min(2 * slowdown, SLOWDOWN_MAX);
       setLink(found);
     } catch (LockdException e) {
@@ -425,15 +468,14 @@ final class Engine {
   }
 
   private void endSearch(LockdException error) {
-    if (finder.mayFollow(error) && !hasHolds()) {
-      finder.forgetCluster();
+    if (pool.mayFollow(error) && !hasHolds()) {
+      pool.forgetCluster(now);
       setLink(null);
       for (Session session : sessions) {
         if (session.id() != 0) session.locks.fatalError = "its cluster was replaced";
       }
     } else {
-      finder.stop();
-      finder.backOff(now);
+      pool.giveUp(now);
       failAll(error.reason(), error.getMessage(), error.isOtherCluster);
       lostSessions.clear();
       for (Session session : sessions) session.hasEnded |= session.hasExpired;
@@ -443,34 +485,35 @@ final class Engine {
   /** A closed client does not connect to clean up after an expired session. */
   private boolean hasWork() {
     if (isClosed) return sessions.stream().anyMatch(Session::isLive);
-    return !reads.isEmpty() || !sessions.isEmpty() || !lostSessions.isEmpty() || finder.isAstray(now);
+    return !reads.isEmpty() || !sessions.isEmpty() || !lostSessions.isEmpty() || pool.probe.isAstray(now);
   }
 
   private void setLink(Link next) {
-    if (link != null && link.connection.link == link) link.connection.close(); // unless the finder has kept it
+    if (link != null && link.connection.link == link) link.connection.close(); // unless the pool has kept it
     link = next;
     for (Session session : sessions) session.onDisconnected();
+    if (next != null) next.connection.startWriter();
   }
 
-  private void disconnect(String error, String leaderAddress) {
-    finder.onLost(link, error, leaderAddress, now);
+  /** {@code hint} is null unless the node has said what it knows of the leader. */
+  private void disconnect(String error, Reply.Node hint) {
+    pool.book.errors.put(link.address, error);
+    pool.search(hint, now);
     setLink(null);
   }
 
   private void onFrame(Frame frame) throws ProtocolException {
     Reply reply = frame.reply();
+    if (reply instanceof Reply.Hello) return; // The node has sent it while the link was still a spare.
+    // A relay answers these two without the leader.
+    if (frame.opcode() != Frame.WATCH && frame.opcode() != Frame.STATUS) link.heardAt = now;
     if (reply instanceof Reply.Failure failure && !link.answersTest(frame)) {
       boolean lacksLeader = failure.code() == Reply.Failure.NOT_LEADER || failure.code() == Reply.Failure.UNAVAILABLE;
-      if (lacksLeader && frame.opcode() != Frame.REASON) {
-        finder.onLost(link, failure.message(), failure.leaderAddress(), now);
-        finder.takeBack(link, now);
-        setLink(null);
-        return;
-      }
+      if (lacksLeader && frame.opcode() != Frame.REASON && link.hello.offers(Frame.FEATURE_POLL)) pool.takeBack(link, now);
       boolean fallsBack = fallsBack(frame.opcode(), failure);
-      if (fallsBack && link.keptNode == 0) link.onRefused();
+      if (fallsBack && !link.isReused) link.onRefused();
       if (fallsBack || frame.requestId() == 0 || failure.needsReconnect()) {
-        disconnect(failure.message(), frame.opcode() == Frame.REASON ? link.relayedTo() : failure.leaderAddress());
+        disconnect(failure.message(), failure.leader());
         return;
       }
     }
@@ -479,12 +522,15 @@ final class Engine {
       return;
     }
     link.dispatch(frame, now);
+    if (frame.opcode() != Frame.PING && frame.opcode() != Frame.STATUS) pool.onServed();
     if (reply instanceof Reply.Failure) return;
     if (reply instanceof Reply.Members members) {
-      finder.onMembers(members.addresses());
-      finder.addresses().forEach(each -> each.resolver.prefetch());
+      pool.onMembers(members, now);
+      for (Address address : pool.book.all()) address.resolver.prefetch();
     }
-    if (reply instanceof Reply.Renewal) link.requestMembers(now);
+    // After a failover, the leader is busy with the other clients.
+    boolean isFailover = frame.opcode() == Frame.ATTACH && link.isReused && link.hello.isLeader();
+    if (reply instanceof Reply.Renewal && !isFailover) link.requestMembers(now);
     if (frame.opcode() == Frame.KEEP_ALIVE) {
       slowdown = 1;
       stall = 0;
@@ -492,11 +538,11 @@ final class Engine {
     if (!link.isAccepted && !hasDetachedSession()) {
       link.isAccepted = true;
       settings.credentials().onAccepted(link.connection.credentials);
-      if (!link.connection.credentials.isNewest()) {
+      if (!link.connection.credentials.isNewest() && !link.isQuiet) {
         Threads.warn(link.address.endpoint + " did not accept the new TLS files or access token; using the previous "
             + "ones", null);
       }
-      finder.addresses().forEach(each -> each.refusals = 0);
+      for (Address address : pool.book.all()) address.refusals = 0;
     }
   }
 
@@ -523,7 +569,7 @@ final class Engine {
    */
   private boolean fallsBack(int opcode, Reply.Failure failure) {
     if (link.isAccepted || failure.code() != Reply.Failure.PERMISSION_DENIED) return false;
-    if (link.keptNode != 0) return true; // Its credentials may be outdated.
+    if (link.isReused) return true; // Its credentials may be outdated.
     Credentials.Choice used = link.connection.credentials;
     return opcode == Frame.ATTACH ? used.hasAlternatives() && hasDetachedSession() : used.mayFallBack();
   }

@@ -16,6 +16,7 @@ record Frame(int opcode, int requestId, Reply reply) {
   static final int VERSION = 1;
   static final int FEATURE_RELAY = 16;
   static final int FEATURE_POLL = 32;
+  static final int FEATURE_SPARE = 64;
   static final String NOT_LOCKD = "this is not the client port of a lockd node, or it needs TLS";
 
   static final int HELLO = 1;

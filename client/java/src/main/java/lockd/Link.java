@@ -1,12 +1,15 @@
 package lockd;
 
+import static lockd.Clock.NEVER;
+
 import java.net.ProtocolException;
 import java.util.HashMap;
 import java.util.Map;
 
 /** The protocol state of one connection: it matches replies to requests, and knows since when a reply is due. */
 final class Link {
-  private static final long MEMBERS_AGE_MAX = 60 * Clock.SECOND;
+  /** Of a link in the pool. While it is ANSWERED, the pool has yet to look at the hello. */
+  enum State { DIALING, CONNECTED, ANSWERED, SPARE, POLLED }
 
   interface Handler {
     void onReply(Reply reply, long now);
@@ -14,18 +17,28 @@ final class Link {
 
   private record Pending(int opcode, Handler handler) {}
 
-  final LeaderFinder.Address address;
+  final Address address;
   final Connection connection;
+  final boolean isQuiet; // It was dialed as a spare, so it logs nothing and leaves a search's choice of credentials alone.
   final long dialedAt;
   final int refusals; // of the address, when the dial began
-  LeaderFinder.Slot slot;
-  long endsAt; // of the dial, unless the hello has arrived
-  boolean isAwaited; // The node has begun to answer, and a second dial to its address would not help.
-  Reply.Hello hello;
-  long keptNode; // the node's id, if a search has kept the connection to poll it
+  Reply.Hello hello; // the last one, or null
+  long node; // before the hello, the expected one or zero
   long heardAt;
   long roundTrip; // an upper estimate, from the times that the hello and Status took
+  boolean isReused; // It has waited in the pool, so its credentials may be outdated.
   boolean isAccepted; // The node has accepted the credentials.
+
+  // Only the pool uses these.
+  State state = State.DIALING;
+  long since; // when it was dialed or polled
+  long dueAt = NEVER; // when to poll it if it is a spare, and otherwise when to close it
+  long overdueAt = NEVER; // From then on, it counts as absent.
+  long relayAt = -NEVER; // until when it must not relay to the leader that it has failed to reach
+  boolean isShort; // the last dial that its address may have
+  boolean isAwaited; // A second dial to its address would not help.
+  boolean isUnheard; // It is a spare, and has not answered in this search.
+  boolean isOutdated; // A connection with newer credentials should replace it.
 
   private final Map<Integer, Pending> pending = new HashMap<>();
   private long membersDueAt;
@@ -34,26 +47,60 @@ final class Link {
   private int owed; // the pending requests, except watches
   private int testId; // of the unanswered ping of testLiveness, or 0
 
-  Link(LeaderFinder.Address address, long now) {
-    this(address, new Connection(), now);
-  }
-
-  Link(LeaderFinder.Address address, Connection connection, long now) {
+  Link(Address address, Connection connection, boolean isQuiet, long now) {
     this.address = address;
     this.connection = connection;
+    this.isQuiet = isQuiet;
     connection.link = this;
-    refusals = address.refusals;
-    dialedAt = heardAt = now;
+    refusals = isQuiet ? address.spareRefusals : address.refusals;
+    dialedAt = heardAt = since = now;
   }
 
-  /** Makes the next dial use other credentials. Overlapping dials with the same credentials count once. */
+  /** Returns a spare for the same connection, without the pending requests. */
+  Link renewed(long now) {
+    Link link = new Link(address, connection, isQuiet, now);
+    link.hello = hello;
+    link.node = node;
+    link.roundTrip = roundTrip;
+    link.state = State.SPARE;
+    link.dueAt = now;
+    return link;
+  }
+
+  /** Returns whether the dial waits for this process rather than for the node, and has not done so for too long. */
+  boolean isPreparing(long now) {
+    return connection.stage == Connection.Stage.PREPARING && now < dialedAt + 2 * Timers.DIAL_TIMEOUT;
+  }
+
+  void poll(long patience, long now) {
+    state = State.POLLED;
+    since = now;
+    overdueAt = now + patience;
+    dueAt = now + Timers.POLL_TIMEOUT + roundTrip;
+    connection.sendPoll();
+  }
+
+  void onHello(Reply.Hello reply, long now) {
+    isReused = hello != null;
+    hello = reply;
+    node = reply.nodeId();
+    if (!isReused) {
+      address.node = node;
+      roundTrip = Math.min((now - dialedAt) / 2, Timers.ROUND_TRIP_MAX);
+    }
+    state = State.ANSWERED;
+    dueAt = overdueAt = NEVER;
+    isUnheard = false;
+    heardAt = now;
+  }
+
+  /** Makes the next dial of its kind use other credentials. Overlapping dials with the same credentials count once. */
   void onRefused() {
-    address.refusals = Math.max(address.refusals, refusals + 1);
-  }
-
-  /** Returns the address of the leader to which the node relays, or an empty string. */
-  String relayedTo() {
-    return hello.isLeader() ? "" : hello.leaderAddress();
+    if (isQuiet) {
+      address.spareRefusals = Math.max(address.spareRefusals, refusals + 1);
+    } else {
+      address.refusals = Math.max(address.refusals, refusals + 1);
+    }
   }
 
   /** Returns whether a request can be sent without taking the room that releases and renewals need. */
@@ -81,7 +128,7 @@ final class Link {
   /** Sends a Status request, at most once a minute. */
   void requestMembers(long now) {
     if (now < membersDueAt) return;
-    membersDueAt = now + MEMBERS_AGE_MAX;
+    membersDueAt = now + Timers.MEMBERS_AGE;
     send(Frame.STATUS, new byte[0], now, (reply, time) -> roundTrip = Math.min(roundTrip, time - now));
   }
 
@@ -98,6 +145,6 @@ final class Link {
 
   /** Returns the time since which the node should have sent something, or NEVER if it owes no reply. */
   long silentSince() {
-    return owed == 0 ? Clock.NEVER : Math.max(heardAt, owedSince);
+    return owed == 0 ? NEVER : Math.max(heardAt, owedSince);
   }
 }

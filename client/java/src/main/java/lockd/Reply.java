@@ -8,10 +8,17 @@ import java.util.Optional;
 
 /** The messages that a node sends. */
 sealed interface Reply {
+  /** A member, or a hint at the leader. Unknown parts are 0 or empty. */
+  record Node(long id, String address) {}
+
   record Hello(long clusterId, long nodeId, long leaderId, String leaderAddress, long features, long inFlightMax,
       long featureLevel) implements Reply {
     boolean isLeader() {
       return nodeId == leaderId;
+    }
+
+    Node leader() {
+      return new Node(leaderId, leaderAddress);
     }
 
     boolean offers(int feature) {
@@ -19,8 +26,8 @@ sealed interface Reply {
     }
   }
 
-  /** An Error, a Reason, or a NotLeader push. */
-  record Failure(long code, String message, String leaderAddress, long retryAfter, boolean isLimit) implements Reply {
+  /** An Error, a Reason, or a NotLeader push. In a Reason, {@code leader} is null. */
+  record Failure(long code, String message, Node leader, long retryAfter, boolean isLimit) implements Reply {
     static final int INVALID_ARGUMENT = 1;
     static final int NOT_LEADER = 2;
     static final int RESOURCE_EXHAUSTED = 3;
@@ -72,7 +79,7 @@ sealed interface Reply {
   /** A revoked hold is not among the holders, but it still leads, because its work may be running. */
   record State(LockInfo lock, Optional<Election.Leader> leader, long index) implements Reply {}
 
-  record Members(List<String> addresses) implements Reply {}
+  record Members(long nodeId, long leaderId, List<Node> members) implements Reply {}
 
   /** A reply without content that matters. */
   record Done() implements Reply {}
@@ -81,9 +88,9 @@ sealed interface Reply {
     if (isError) return error(it);
     return switch (opcode) {
       case Frame.HELLO -> hello(it);
-      case Frame.REASON -> new Failure(it.number(Pb.Reason.CODE), it.text(Pb.Reason.MESSAGE), "", 0, false);
+      case Frame.REASON -> new Failure(it.number(Pb.Reason.CODE), it.text(Pb.Reason.MESSAGE), null, 0, false);
       case Frame.NOT_LEADER -> new Failure(Failure.NOT_LEADER, "the node is no longer the leader",
-          it.message(Pb.NotLeader.LEADER).text(Pb.LeaderHint.CLIENT_ADDRESS), 0, false);
+          hint(it.message(Pb.NotLeader.LEADER)), 0, false);
       case Frame.OPEN -> new Renewal(it.id(Pb.OpenSessionReply.SESSION_ID), it.number(Pb.OpenSessionReply.EPOCH),
           List.of(), List.of(), clusterTime(it, Pb.OpenSessionReply.STAMP));
       case Frame.ATTACH -> attached(it);
@@ -110,26 +117,30 @@ sealed interface Reply {
 
   private static Failure error(Fields it) throws IOException {
     long retryAfter = Math.min(Math.max(it.number(Pb.Error.RETRY_AFTER_MS), 20), 1000) * Clock.MILLISECOND;
-    String leaderAddress = it.message(Pb.Error.LEADER).text(Pb.LeaderHint.CLIENT_ADDRESS);
-    return new Failure(it.number(Pb.Error.CODE), it.text(Pb.Error.MESSAGE), leaderAddress, retryAfter,
+    return new Failure(it.number(Pb.Error.CODE), it.text(Pb.Error.MESSAGE), hint(it.message(Pb.Error.LEADER)), retryAfter,
         !it.text(Pb.Error.LIMIT_NAME).isEmpty());
+  }
+
+  private static Node hint(Fields it) throws IOException {
+    return new Node(it.number(Pb.LeaderHint.NODE_ID), it.text(Pb.LeaderHint.CLIENT_ADDRESS));
   }
 
   private static Hello hello(Fields it) throws IOException {
     if (it.number(Pb.ServerHello.MAGIC) != Frame.MAGIC || it.number(Pb.ServerHello.VERSION) != Frame.VERSION) {
       throw new ProtocolException(Frame.NOT_LOCKD);
     }
-    Fields leader = it.message(Pb.ServerHello.LEADER);
-    long leaderId = leader.number(Pb.LeaderHint.NODE_ID);
-    return new Hello(it.number(Pb.ServerHello.CLUSTER_ID), it.number(Pb.ServerHello.NODE_ID), leaderId,
-        leader.text(Pb.LeaderHint.CLIENT_ADDRESS), it.number(Pb.ServerHello.FEATURES),
+    Node leader = hint(it.message(Pb.ServerHello.LEADER));
+    return new Hello(it.number(Pb.ServerHello.CLUSTER_ID), it.number(Pb.ServerHello.NODE_ID), leader.id(),
+        leader.address(), it.number(Pb.ServerHello.FEATURES),
         it.number(Pb.ServerHello.REQUESTS_IN_FLIGHT_MAX), it.number(Pb.ServerHello.FEATURE_LEVEL));
   }
 
   private static Members members(Fields it) throws IOException {
-    List<String> addresses = new ArrayList<>();
-    for (Fields each : it.messages(Pb.StatusReply.MEMBERS)) addresses.add(each.text(Pb.MemberRecord.CLIENT_ADDRESS));
-    return new Members(addresses);
+    List<Node> members = new ArrayList<>();
+    for (Fields each : it.messages(Pb.StatusReply.MEMBERS)) {
+      members.add(new Node(each.number(Pb.MemberRecord.NODE_ID), each.text(Pb.MemberRecord.CLIENT_ADDRESS)));
+    }
+    return new Members(it.number(Pb.StatusReply.NODE_ID), it.number(Pb.StatusReply.LEADER_ID), members);
   }
 
   private static Renewal attached(Fields it) throws IOException {

@@ -7,7 +7,8 @@ import java.util.List;
 
 /** The messages that the client sends. */
 final class Requests {
-  private static final int FEATURES = 2 | 4 | Frame.FEATURE_RELAY | Frame.FEATURE_POLL; // 2: hold marks, 4: denials
+  // 2: hold marks, 4: denials
+  private static final int FEATURES = 2 | 4 | Frame.FEATURE_RELAY | Frame.FEATURE_POLL | Frame.FEATURE_SPARE;
 
   /** Identifies a hold in the cluster. */
   record HoldId(long sessionId, long acquireId) {}

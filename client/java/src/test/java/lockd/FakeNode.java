@@ -27,7 +27,8 @@ final class FakeNode implements AutoCloseable {
   volatile long clusterId = 5;
   volatile FakeNode leader = this;
   volatile int features;
-  volatile String member = "";
+  final AtomicInteger open = new AtomicInteger(); // connections
+  volatile String member = ""; // the address of node 2
   /** So many of the next hellos get no reply, as if a load balancer had passed them to a frozen node. */
   final AtomicInteger frozenDials = new AtomicInteger();
   /** Releases fail with NOT_LEADER until the client attaches after a poll. That attach is denied. */
@@ -45,7 +46,14 @@ final class FakeNode implements AutoCloseable {
       while (true) {
         Socket socket = listener.accept();
         sockets.add(socket);
-        new Worker<>(() -> serve(socket));
+        open.incrementAndGet();
+        new Worker<>(() -> {
+          try {
+            return serve(socket);
+          } finally {
+            open.decrementAndGet();
+          }
+        });
       }
     });
   }
@@ -77,6 +85,10 @@ final class FakeNode implements AutoCloseable {
       int opcode = header[2];
       received.add(opcode);
       if (opcode == ignoredOpcode || (opcode == Frame.HELLO && frozenDials.getAndDecrement() > 0)) continue;
+      // A hello that the node has sent to a spare crosses the request.
+      if (opcode == Frame.ACQUIRE && (features & Frame.FEATURE_SPARE) != 0) {
+        socket.getOutputStream().write(Frame.encode(Frame.HELLO, 0, reply(Frame.HELLO, new Fields(new byte[0])).build()));
+      }
       isPolled |= opcode == Frame.HELLO && payload.length == 0;
       int error = opcode == Frame.PING && payload.length == 0 ? NOT_ATTACHED : 0;
       if (opcode == Frame.RELEASE && awaitsPoll) error = Reply.Failure.NOT_LEADER;
@@ -102,10 +114,14 @@ final class FakeNode implements AutoCloseable {
       case Frame.ACQUIRE -> message().number(Pb.AcquireReply.RESULT, 1)
           .bytes(Pb.AcquireReply.GRANT, message().number(Pb.Grant.TOKEN, 42).build());
       case Frame.RELEASE -> message().number(Pb.ReleaseReply.RESULT, Pb.ReleaseResult.RELEASED);
-      case Frame.STATUS -> message().bytes(Pb.StatusReply.MEMBERS,
-          message().bytes(Pb.MemberRecord.CLIENT_ADDRESS, member.getBytes(UTF_8)).build());
+      case Frame.STATUS -> message().number(Pb.StatusReply.NODE_ID, leader == this ? 1 : 2).number(Pb.StatusReply.LEADER_ID, 1)
+          .bytes(Pb.StatusReply.MEMBERS, member(1, leader.endpoint())).bytes(Pb.StatusReply.MEMBERS, member(2, member));
       default -> message();
     };
+  }
+
+  private static byte[] member(int id, String address) {
+    return message().number(Pb.MemberRecord.NODE_ID, id).bytes(Pb.MemberRecord.CLIENT_ADDRESS, address.getBytes(UTF_8)).build();
   }
 
   private static Requests.Message message() {

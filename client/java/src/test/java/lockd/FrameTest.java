@@ -45,10 +45,11 @@ public class FrameTest {
           HexFormat.of().parseHex(block.group(3).replaceAll("\\s", "")));
     }
     REPLIES.put("ServerHello 0", new Reply.Hello(6148914691236517205L, 2, 1, "127.0.0.1:7420", 0, 4096, 0));
-    REPLIES.put("Reason 0", new Reply.Failure(10, "frame checksum does not match", "", 0, false));
+    REPLIES.put("Reason 0", new Reply.Failure(10, "frame checksum does not match", null, 0, false));
     REPLIES.put("Error 7",
-        new Reply.Failure(2, "node 2 does not lead", "127.0.0.1:7420", 100 * Clock.MILLISECOND, false));
-    REPLIES.put("NotLeader 0", new Reply.Failure(2, "the node is no longer the leader", "127.0.0.1:7440", 0, false));
+        new Reply.Failure(2, "node 2 does not lead", new Reply.Node(1, "127.0.0.1:7420"), 100 * Clock.MILLISECOND, false));
+    REPLIES.put("NotLeader 0",
+        new Reply.Failure(2, "the node is no longer the leader", new Reply.Node(3, "127.0.0.1:7440"), 0, false));
     REPLIES.put("OpenSessionReply 1", new Reply.Renewal(17, 1, List.of(), List.of(), TIME));
     REPLIES.put("AttachSessionReply 2",
         new Reply.Renewal(0, 2, List.of(granted(17, 4, 99, TIME - 1000)), List.of(), TIME));

@@ -37,12 +37,12 @@ public class LostSessionsTest {
   }
 
   private static Link link(long featureLevel) {
-    Link link = new Link(new LeaderFinder.Address(null), 0);
+    Link link = new Link(new Address(null, true, 0), new Connection(), false, 0);
     link.hello = new Reply.Hello(5, 2, 1, "", 0, 100, featureLevel);
     return link;
   }
 
   private static Frame failure(int requestId, int code) {
-    return new Frame(Frame.ABANDON, requestId, new Reply.Failure(code, "", "", SECOND, false));
+    return new Frame(Frame.ABANDON, requestId, new Reply.Failure(code, "", null, SECOND, false));
   }
 }

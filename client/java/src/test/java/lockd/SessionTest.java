@@ -14,7 +14,7 @@ import org.junit.Test;
 public class SessionTest {
   private final Settings settings = new Settings(List.of(), 10 * SECOND, 0, NEVER, new byte[0], null, null);
   private final Session session = new Session(null, settings, 0);
-  private final Link link = new Link(new LeaderFinder.Address(null), 0);
+  private final Link link = new Link(new Address(null, true, 0), new Connection(), false, 0);
   private long now;
   private int requestId;
 

@@ -3,7 +3,9 @@ package lockd;
 import static lockd.LockRequest.exclusive;
 import static lockd.LockdClientTest.assertFails;
 import static lockd.LockdException.Reason.UNAVAILABLE;
+import static lockd.TestNode.eventually;
 import static lockd.TestNode.isAvailable;
+import static org.junit.Assert.assertNull;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
@@ -11,6 +13,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.KeyStore;
 import java.util.Map;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.logging.Logger;
 import javax.net.ServerSocketFactory;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
@@ -62,18 +67,47 @@ public class TlsTest {
 
   @Test
   public void anAdvertisedAddressMayHaveTheCertificateOfAnEndpoint() throws Exception {
-    openssl("pkcs12 -export -in node.crt -inkey node.key -passout pass:p -out node.p12");
-    char[] password = {'p'};
-    KeyManagerFactory keys = KeyManagerFactory.getInstance("SunX509");
-    keys.init(KeyStore.getInstance(file("node.p12").toFile(), password), password);
-    SSLContext server = SSLContext.getInstance("TLS");
-    server.init(keys.getKeyManagers(), null, null);
-    ServerSocketFactory tls = server.getServerSocketFactory();
+    ServerSocketFactory tls = serverSockets();
     try (FakeNode leader = new FakeNode(tls, "127.0.0.2"); FakeNode follower = new FakeNode(tls, "127.0.0.1")) {
       follower.leader = leader;
       assertLocks(follower.client().tls(context()));
       assertTrue(leader.received.contains(Frame.ACQUIRE));
       assertRefused(leader.client().tls(context()), "127.0.0.2 found");
+    }
+  }
+
+  @Test
+  public void aSessionKeepsASpareUntilTheClientIsClosed() throws Exception {
+    ServerSocketFactory tls = serverSockets();
+    try (FakeNode leader = new FakeNode(tls, "127.0.0.1"); FakeNode follower = new FakeNode(tls, "127.0.0.1")) {
+      leader.features = follower.features = Frame.FEATURE_POLL | Frame.FEATURE_SPARE;
+      leader.member = follower.endpoint();
+      follower.leader = leader;
+      try (LockdClient client = leader.client().tls(context()).build()) {
+        client.acquire("a").close();
+        eventually(() -> follower.received.contains(Frame.HELLO) && follower.open.get() == 1);
+      }
+      eventually(() -> leader.open.get() + follower.open.get() == 0);
+    }
+  }
+
+  @Test
+  public void aSpareLeavesTheWarningOfAnUnusableFileToTheNextSearch() throws Exception {
+    Path token = Files.writeString(file("token"), "t".repeat(16));
+    Credentials credentials = new Credentials(new Credentials.Sources(context(), null, null, null, token));
+    BlockingQueue<String> warnings = new LinkedBlockingQueue<>();
+    Logger logger = Logger.getLogger("lockd");
+    logger.setFilter(record -> !(record.getMessage().contains(token.toString()) && warnings.add(record.getMessage())));
+    try {
+      Files.writeString(token, "1");
+      credentials.choose(0, true);
+      Files.writeString(token, "22");
+      credentials.choose(0, true);
+      credentials.choose(0, false);
+      assertTrue(warnings.take().contains("2 bytes"));
+      assertNull(warnings.poll());
+    } finally {
+      logger.setFilter(null);
     }
   }
 
@@ -102,6 +136,16 @@ public class TlsTest {
       Files.writeString(file("app.key"), text("app.key").substring(0, 60));
       assertTrue(isAvailable(client, exclusive("a")));
     }
+  }
+
+  private ServerSocketFactory serverSockets() throws Exception {
+    openssl("pkcs12 -export -in node.crt -inkey node.key -passout pass:p -out node.p12");
+    char[] password = {'p'};
+    KeyManagerFactory keys = KeyManagerFactory.getInstance("SunX509");
+    keys.init(KeyStore.getInstance(file("node.p12").toFile(), password), password);
+    SSLContext server = SSLContext.getInstance("TLS");
+    server.init(keys.getKeyManagers(), null, null);
+    return server.getServerSocketFactory();
   }
 
   private void start(String name) throws Exception {

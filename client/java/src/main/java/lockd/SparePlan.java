@@ -1,0 +1,98 @@
+package lockd;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Random;
+
+/**
+ * Decides what to dial and keep between searches (docs/reference/protocol.md, rule 2 of "Finding the cluster").
+ *
+ * <p>It wants a spare to each other node, as far as the budget allows. If the client uses a relay, it also wants the leader.
+ */
+final class SparePlan {
+  int budget;
+
+  private final AddressBook book;
+  private final List<Link> links;
+  private final Random random;
+  private long usedNode;
+  private boolean isSupported = true; // If the node in use does not count spares apart, the others are probably as old.
+
+  /** {@code links} is a live view of the pool. */
+  SparePlan(AddressBook book, List<Link> links, Random random) {
+    this.book = book;
+    this.links = links;
+    this.random = random;
+  }
+
+  void begin(Link used, long now) {
+    usedNode = used.node;
+    isSupported = used.hello.offers(Frame.FEATURE_SPARE);
+    for (Address address : book.all()) {
+      address.lostAt = now;
+      address.dialAt = nextDialAt(address, now);
+    }
+  }
+
+  int sparesWanted() {
+    return isSupported ? (book.members.isEmpty() ? book.endpoints : book.members).size() - 1 : 0;
+  }
+
+  long nextDialAt(Address address, long now) {
+    return now + Timers.jitter(random, Timers.clamp(now - address.lostAt, Timers.SPARE_PAUSE_MIN, Timers.SPARE_PAUSE_MAX));
+  }
+
+  boolean isWanted(Address address, long now) {
+    boolean isLeaders = book.isLeaders(address, address.node);
+    long node = isLeaders ? book.leaderNode : address.node;
+    int current = 0;
+    for (Link link : links) {
+      if (link.isOutdated) continue;
+      if (link.hello == null && link.address == address) return false;
+      if (node != 0 && link.node == node && (link.hello == null || now < link.overdueAt)) return false;
+      current++;
+    }
+    return isLeaders || (current < budget && book.mayHaveSpare(address) && needs(node));
+  }
+
+  /** Returns the links to close. Those that have answered are kept first. */
+  List<Link> surplus() {
+    List<Link> surplus = new ArrayList<>();
+    List<Link> kept = new ArrayList<>();
+    List<Link> dials = new ArrayList<>();
+    for (Link link : links) {
+      boolean hasAnswered = link.hello != null;
+      if (hasAnswered && !link.hello.offers(Frame.FEATURE_SPARE)) {
+        surplus.add(link);
+      } else if (book.isLeaders(hasAnswered ? null : link.address, link.node)) {
+        continue;
+      } else if (!needs(link.node) || !(hasAnswered || book.mayHaveSpare(link.address))) {
+        surplus.add(link);
+      } else if (!link.isOutdated) {
+        (hasAnswered ? kept : dials).add(link);
+      }
+    }
+    kept.addAll(dials);
+    surplus.addAll(kept.subList(Math.min(budget, kept.size()), kept.size()));
+    return surplus;
+  }
+
+  void onFailure(Link failed, boolean isRefused, long now) {
+    for (Link link : links) {
+      if (link.node == failed.node) link.isOutdated = false; // Its replacement has failed.
+    }
+    boolean hasAnswered = failed.hello != null;
+    for (Address address : book.all()) {
+      if (address != failed.address && !(hasAnswered && address.node == failed.node)) continue;
+      if (hasAnswered && now >= failed.dialedAt + Timers.SPARE_LASTED) address.lostAt = now; // Otherwise, the pauses keep growing.
+      address.dialAt = isRefused && !book.isLeaders(address, address.node)
+          ? now + Timers.jitter(random, Timers.REFUSED_SPARE_PAUSE) : nextDialAt(address, now);
+    }
+  }
+
+  /** {@code node} is zero for an address that has never answered. */
+  private boolean needs(long node) {
+    boolean isMember = book.members.isEmpty() || book.members.contains(node);
+    return isSupported && budget > 0 && (node == 0 || (node != usedNode && isMember));
+  }
+}

@@ -1,0 +1,78 @@
+package lockd;
+
+import static lockd.Clock.NEVER;
+
+import java.io.IOException;
+import java.security.GeneralSecurityException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.BooleanSupplier;
+
+/** Tells a client's pool how many spare connections it may keep, and which one has outdated credentials. */
+final class Spares {
+  private static final long REVIEW_INTERVAL = Clock.SECOND;
+
+  final SpareBudget budget;
+
+  private final ConnectionPool pool;
+  private final Credentials credentials;
+  private final BooleanSupplier hasHolds;
+  private final Executor fileReader;
+  private long reviewAt = NEVER; // while the client has no session
+  private long checkAt;
+  private long holderUntil = -NEVER;
+  private volatile boolean isReading;
+  private volatile Credentials.Version newest; // what the last check has read, until the next review
+
+  Spares(ConnectionPool pool, SpareBudget budget, Credentials credentials, BooleanSupplier hasHolds, Executor fileReader) {
+    this.pool = pool;
+    this.budget = budget;
+    this.credentials = credentials;
+    this.hasHolds = hasHolds;
+    this.fileReader = fileReader;
+  }
+
+  /** Call it at least once a second. Without TLS, a dial is cheap, and a client keeps no spares. */
+  void review(boolean hasSession, long now) {
+    boolean mayKeep = hasSession && credentials.hasTls;
+    if (now < reviewAt && mayKeep == (reviewAt != NEVER)) return;
+    // A client that takes and releases locks all the time should not gain and lose its spares.
+    if (mayKeep && hasHolds.getAsBoolean()) holderUntil = now + Timers.HOLDER_MEMORY;
+    if (reviewAt == NEVER) planCheck(now);
+    reviewAt = mayKeep ? now + REVIEW_INTERVAL : NEVER;
+    pool.setBudget(budget.ask(mayKeep ? pool.sparesWanted() : 0, now < holderUntil, now));
+    if (!mayKeep) return;
+    replaceOutdatedSpare();
+    if (now < checkAt) return;
+    planCheck(now);
+    if (!isReading && !pool.links.isEmpty()) Threads.tryStart(fileReader, this::readFiles);
+  }
+
+  private void planCheck(long now) {
+    checkAt = now + Timers.jitter(ThreadLocalRandom.current(), Timers.CREDENTIALS_CHECK);
+  }
+
+  private void readFiles() {
+    isReading = true;
+    try {
+      newest = credentials.choose(0, true).version();
+    } catch (IOException | GeneralSecurityException | OutOfMemoryError e) {
+      // The next check tries again.
+    } finally {
+      isReading = false;
+    }
+  }
+
+  /** Each spare gets one attempt for each change of the files, because the nodes may refuse the new ones. */
+  private void replaceOutdatedSpare() {
+    Credentials.Version version = newest;
+    if (version == null) return;
+    newest = null;
+    for (Link link : pool.links) {
+      if (link.state != Link.State.SPARE || version.equals(link.connection.versionTried)) continue;
+      link.connection.versionTried = version;
+      pool.replace(link);
+      return;
+    }
+  }
+}
