@@ -412,6 +412,7 @@ func (c *Client) onStatus(reply proto.Message) {
 	c.link.roundTrip = clamp(time.Since(c.link.membersAt), 0, c.link.roundTrip)
 	if status, ok := reply.(*pb.StatusReply); ok {
 		c.pool.onMembers(status, c.clock())
+		notify(c.wake)
 		for _, member := range status.Members {
 			c.dialer.prefetch(hostOf(addressOf(member)))
 		}

@@ -12,10 +12,12 @@ import (
 // A connection does the I/O of a link, from its dial to its close. One goroutine reads it and one
 // writes it, whether it is in use or in the pool. So a poll follows all requests of an earlier use.
 type connection struct {
-	transport                   // is set before the first frame arrives
-	versionsTried identity      // for it or its replacement; Client.mu guards it from then on
-	cancel        func()        // closes it
-	wake          chan struct{} // signals that out has bytes
+	cancel func()        // closes it
+	wake   chan struct{} // signals that out has bytes
+
+	// The dial sets these before the pool gets the first frame.
+	transport
+	versionsTried identity // for this connection or its replacement; Client.mu guards later changes
 
 	// Client.mu guards these fields.
 	owner *link // nil once it is closed
@@ -118,6 +120,7 @@ func (c *Client) readLoop(conn *connection, f frame) {
 		}
 		if c.pool.isSearching() && c.isLinkHealthy() { // The node was only slow.
 			c.pool.settle(c.link, c.clock())
+			notify(c.wake)
 		}
 		c.flush()
 		if c.isClosing {

@@ -24,3 +24,18 @@ func TestDescriptorsAreShortIfAQuarterOr256AreLeft(t *testing.T) {
 		}
 	}
 }
+
+// The limit is that of the whole process, so this test is not parallel.
+func TestDescriptorOfASocketIsComparedWithTheLimit(t *testing.T) {
+	socket, err := net.Dial("tcp", newFakeNode(t, usual).address())
+	expect(t, err)
+	defer socket.Close()
+	var limit syscall.Rlimit
+	expect(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	defer syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
+	wasShort := lacksDescriptors(socket, nil)
+	expect(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 16, Max: limit.Max}))
+	if wasShort || !lacksDescriptors(socket, nil) {
+		t.Error("the decision does not follow the limit")
+	}
+}

@@ -57,6 +57,7 @@ func (s *spares) replaceOutdatedSpare() {
 		if l.state == stateSpare && l.versionsTried != newest {
 			l.versionsTried = newest
 			c.pool.replace(l)
+			notify(c.wake)
 			return
 		}
 	}
