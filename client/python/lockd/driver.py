@@ -225,7 +225,7 @@ class Driver:
             while self._revoked and self._revoked[0][0] <= now:
                 if not (hold := self._revoked.popleft()[1]).block:  # The application may never release it.
                     machine.submit(Release(hold), now)
-            review_at = network.spares.review(now)
+            review_at = network.spares.review(bool(self._holds), now)
             wake_at = min(machine.step(now), review_at)
             network.execute(now)
             if self._report(now):

@@ -50,8 +50,10 @@ class Identity:
         self._principal = self._token if token_file else self._certificate
 
     def choose(self, endpoint: Endpoint, now: float, is_quiet: bool = False) -> Credentials:
-        self.reload(now, None if is_quiet else self.warnings)
-        authority, certificate, token = (each.choose(endpoint, now) for each in (self._authority, self._certificate, self._token))
+        warnings = None if is_quiet else self.warnings
+        self.reload(now, warnings)
+        authority, certificate, token = (each.choose(endpoint, now, warnings)
+                                         for each in (self._authority, self._certificate, self._token))
         return Credentials(endpoint, authority, certificate, token, is_quiet)
 
     def reload(self, now: float, warnings: list[str] | None) -> tuple[Version, Version, Version]:

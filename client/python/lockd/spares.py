@@ -19,14 +19,14 @@ class Spares:
         self._review_at = self._check_at = NEVER  # while the client has no session
         self._holder_until = -NEVER
 
-    def review(self, now: float) -> float:
+    def review(self, has_holds: bool, now: float) -> float:
         """Returns the time by which it must be called again. Without TLS, a dial is cheap, and a client keeps no spares."""
         machine = self._machine
+        if has_holds:  # A client that takes and releases locks all the time should not gain and lose its spares.
+            self._holder_until = now + timers.HOLDER_MEMORY
         has_session = self._identity.has_tls and machine.has_session()
         if now < self._review_at and has_session == (self._review_at != NEVER):
             return self._review_at
-        if machine.has_holds():  # A client that takes and releases locks all the time should not gain and lose its spares.
-            self._holder_until = now + timers.HOLDER_MEMORY
         wanted = machine.pool.spares_wanted() if has_session else 0
         machine.pool.set_budget(self.budget.ask(wanted, now < self._holder_until, now))
         if now >= self._check_at:

@@ -14,6 +14,7 @@ class Version:
     def __init__(self, content: Content) -> None:
         self.content = content
         self.refused_at: dict[Endpoint, float] = {}
+        self.refusal = ""  # the first one with a known reason
         self.is_refusal_reported = False
         self.contexts: dict[Content, ssl.SSLContext] = {}  # for a certificate: by the content of the CA file
 
@@ -58,8 +59,12 @@ class Versions:
                 warnings.append(f"cannot reload the {self._kind} {self._path}, so the previous one stays in use: {error}")
             self._rejected, self._retry_at = (content, str(error)), now + _LOAD_RETRY_SECONDS
 
-    def choose(self, endpoint: Endpoint, now: float) -> Version:
+    def choose(self, endpoint: Endpoint, now: float, warnings: list[str] | None) -> Version:
         """Returns the version for a dial. The node's own refusals count most, and those of other nodes break a tie."""
+        if warnings is not None and self.is_unproven(self.newest) and self.newest.refusal and not self.newest.is_refusal_reported:
+            self.newest.is_refusal_reported = True
+            warnings.append(f"the new {self._kind} {self._path} does not work, so the client falls back to the previous "
+                            f"one: {self.newest.refusal}")
         candidates = self.newest, self.working
         for version in candidates:
             version.refused_at = {node: at for node, at in version.refused_at.items() if now - at < REFUSAL_SECONDS}
@@ -68,11 +73,9 @@ class Versions:
     def on_refused(self, used: Version, endpoint: Endpoint, why: str, now: float, warnings: list[str] | None) -> bool:
         """Returns whether another version is worth trying at this node. An empty `why` is a guess, and is not reported."""
         used.refused_at[endpoint] = now
-        if why and warnings is not None and self.is_unproven(used) and not used.is_refusal_reported:
-            used.is_refusal_reported = True
-            warnings.append(f"the new {self._kind} {self._path} does not work, so the client falls back to the previous "
-                            f"one: {endpoint}: {why}")
-        return endpoint not in self.choose(endpoint, now).refused_at
+        if why and not used.refusal:
+            used.refusal = f"{endpoint}: {why}"
+        return endpoint not in self.choose(endpoint, now, warnings).refused_at
 
     def on_accepted(self, used: Version) -> None:
         if used is self.newest:

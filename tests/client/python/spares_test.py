@@ -9,7 +9,9 @@ from fake_node import SILENT, hello
 from lockd import lock_pb2 as pb
 from lockd import spare_budget
 from lockd.core import wire
+from lockd.endpoints import Endpoint
 from lockd.spare_budget import SpareBudget
+from lockd.versions import Versions
 
 
 class SparesTest(CoreTestCase):
@@ -241,6 +243,20 @@ class SpareBudgetTest(unittest.TestCase):
             if not child:
                 os._exit(SpareBudget().ask(64, True, 0))
         self.assertEqual(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), 64)
+
+
+class QuietCredentialsTest(unittest.TestCase):
+    def test_a_real_dial_logs_what_a_spare_has_found(self):
+        contents, warnings, node = [(b"new",)], [], Endpoint("a", 7420)
+        versions = Versions("certificate", "app.crt", (b"old",), lambda: contents[-1])
+        versions.reload(lambda version: None, 0, None)
+        versions.on_refused(versions.choose(node, 0, None), node, "revoked", 0, None)
+        for _ in range(2):
+            self.assertEqual(versions.choose(node, 1, warnings).content, (b"old",))
+        contents.append((b"broken",))
+        for log in None, warnings, warnings:
+            versions.reload(mock.Mock(side_effect=ValueError("no PEM")), 2, log)
+        self.assertEqual([each.split(": ")[-1] for each in warnings], ["revoked", "no PEM"])
 
 
 unittest.main()
