@@ -90,7 +90,8 @@ final class Credentials {
     boolean isNewPrincipal = !Objects.equals(chosen.certificate, old.certificate)
         || !Objects.equals(chosen.token, old.token);
     return new Choice(chosen, old, context(chosen), chosen.token == null ? new byte[0] : chosen.token.getBytes(UTF_8),
-        chosen.equals(newest), index == versions.size() - 1, versions.size() > 1, isNewPrincipal && refusals < versions.size());
+        chosen.equals(newest), index == versions.size() - 1, versions.size() > 1,
+        isNewPrincipal && refusals < versions.size());
   }
 
   /** Records that a leader has served a request with these credentials. It never blocks. */

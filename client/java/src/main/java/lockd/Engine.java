@@ -70,7 +70,7 @@ final class Engine {
   Engine(Settings settings) {
     this.settings = settings;
     pool = new ConnectionPool(settings, new Random(), this::connect, message -> Threads.warn(message, null));
-    spares = new Spares(pool, new SpareBudget(SpareBudget.Totals.PROCESS), settings.credentials(), this::hasHolds, Threads.NEW);
+    spares = new Spares(pool, new SpareBudget(SpareBudget.Totals.PROCESS), settings.credentials(), Threads.NEW);
   }
 
   void submit(Waiter waiter) {
@@ -313,6 +313,7 @@ final class Engine {
       if (isClosed) drained.complete(null);
       return -1;
     }
+    if (hasHolds()) spares.onHolding(now);
     long pause = Timers.clamp(poolDueAt() - now, 0, TICK);
     for (Session session : sessions) {
       pause = Math.min(pause, Math.min(session.remaining(now), session.locks.open.remaining(now)));

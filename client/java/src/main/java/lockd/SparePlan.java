@@ -82,9 +82,10 @@ final class SparePlan {
       if (link.node == failed.node) link.isOutdated = false; // Its replacement has failed.
     }
     boolean hasAnswered = failed.hello != null;
+    boolean hasLasted = hasAnswered && now >= failed.dialedAt + Timers.SPARE_LASTED;
     for (Address address : book.all()) {
       if (address != failed.address && !(hasAnswered && address.node == failed.node)) continue;
-      if (hasAnswered && now >= failed.dialedAt + Timers.SPARE_LASTED) address.lostAt = now; // Otherwise, the pauses keep growing.
+      if (hasLasted) address.lostAt = now; // Otherwise, the pauses keep growing.
       address.dialAt = isRefused && !book.isLeaders(address, address.node)
           ? now + Timers.jitter(random, Timers.REFUSED_SPARE_PAUSE) : nextDialAt(address, now);
     }

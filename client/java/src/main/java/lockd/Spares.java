@@ -6,7 +6,6 @@ import java.io.IOException;
 import java.security.GeneralSecurityException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.function.BooleanSupplier;
 
 /** Tells a client's pool how many spare connections it may keep, and which one has outdated credentials. */
 final class Spares {
@@ -16,7 +15,6 @@ final class Spares {
 
   private final ConnectionPool pool;
   private final Credentials credentials;
-  private final BooleanSupplier hasHolds;
   private final Executor fileReader;
   private long reviewAt = NEVER; // while the client has no session
   private long checkAt;
@@ -24,20 +22,22 @@ final class Spares {
   private volatile boolean isReading;
   private volatile Credentials.Version newest; // what the last check has read, until the next review
 
-  Spares(ConnectionPool pool, SpareBudget budget, Credentials credentials, BooleanSupplier hasHolds, Executor fileReader) {
+  Spares(ConnectionPool pool, SpareBudget budget, Credentials credentials, Executor fileReader) {
     this.pool = pool;
     this.budget = budget;
     this.credentials = credentials;
-    this.hasHolds = hasHolds;
     this.fileReader = fileReader;
+  }
+
+  /** A client that takes and releases locks all the time should not gain and lose its spares. */
+  void onHolding(long now) {
+    holderUntil = now + Timers.HOLDER_MEMORY;
   }
 
   /** Call it at least once a second. Without TLS, a dial is cheap, and a client keeps no spares. */
   void review(boolean hasSession, long now) {
     boolean mayKeep = hasSession && credentials.hasTls;
     if (now < reviewAt && mayKeep == (reviewAt != NEVER)) return;
-    // A client that takes and releases locks all the time should not gain and lose its spares.
-    if (mayKeep && hasHolds.getAsBoolean()) holderUntil = now + Timers.HOLDER_MEMORY;
     if (reviewAt == NEVER) planCheck(now);
     reviewAt = mayKeep ? now + REVIEW_INTERVAL : NEVER;
     pool.setBudget(budget.ask(mayKeep ? pool.sparesWanted() : 0, now < holderUntil, now));

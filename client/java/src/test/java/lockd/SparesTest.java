@@ -291,6 +291,20 @@ public class SparesTest {
     }
   }
 
+  @Test
+  public void aClientCountsAsAHolderForHalfAMinute() throws Exception {
+    SimulatedClient client = begin("a,b,c", 0);
+    Spares spares = spares(client, credentials());
+    spares.onHolding(0);
+    spares.review(true, 0);
+    assertEquals(0, new SpareBudget(totals).ask(Timers.SPARES_MAX, true, 0));
+    client.run(29_000);
+    spares.review(true, client.now);
+    assertEquals("abc", client.warmUp(1000).openHosts());
+    spares.review(true, client.now);
+    assertEquals("a", client.warmUp(1).openHosts());
+  }
+
   // ---- Credentials
 
   @Test
@@ -338,7 +352,7 @@ public class SparesTest {
   }
 
   private Spares spares(SimulatedClient client, Credentials credentials) {
-    return new Spares(client.pool, new SpareBudget(totals), credentials, () -> true, Runnable::run);
+    return new Spares(client.pool, new SpareBudget(totals), credentials, Runnable::run);
   }
 
   private Credentials credentials() throws Exception {
