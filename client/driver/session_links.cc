@@ -135,15 +135,20 @@ void SessionLinks::ReviewSpares(LocalTime now) {
     pool.set_budget(budget_.Ask(now, pool.spares_wanted(), now < holder_until_));
   }
   if (pool.budget() == 0) CloseAll(probed_);
+  if (awaits_check_ && !loop_.tls->is_checking()) OnFilesChecked(now);
   if (now < check_credentials_at_) return;
+  const bool is_first = check_credentials_at_ == LocalTime();
   check_credentials_at_ = now + static_cast<int64_t>(random_.Between(kCheckNs / 2, kCheckNs));
-  ReplaceOutdatedSpare();
+  awaits_check_ = !is_first && pool.budget() > 0;
+  if (awaits_check_) loop_.tls->StartCheck();
 }
 
-void SessionLinks::ReplaceOutdatedSpare() {
+void SessionLinks::OnFilesChecked(LocalTime now) {
+  awaits_check_ = false;
+  const CredentialSet newest = loop_.tls->Newest();
+  if (std::exchange(newest_, newest) != newest) session_.pool().OnNewCredentials(now);
   for (auto& [link, entry] : entries_) {
     if (!entry.is_answered || session_.Uses(link)) continue;
-    const CredentialSet newest = loop_.tls->Newest();
     if (newest == entry.connection->credentials().used) continue;
     if (std::exchange(entry.replaced_for, newest) != newest) return session_.pool().Replace(link);
   }
@@ -195,6 +200,7 @@ void SessionLinks::OnAttached(Entry& entry) {
   loop_.cluster->set_first_endpoint(session_.pool().found_endpoint());
   loop_.cluster->OnReply(session_.server_address(), session_.attachment().cluster_id);
   entry.is_attached = true;
+  if (newest_ == CredentialSet()) newest_ = entry.connection->credentials().used;
   for (std::shared_ptr<Connection>& probed : std::exchange(probed_, {})) {
     const LinkId link = session_.pool().Adopt(BootClock::Read(), probed->address());
     probed->Resume(this, link);

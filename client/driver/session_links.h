@@ -71,7 +71,7 @@ class SessionLinks final : public Connection::Listener {
   void Enqueue(const Dial& dial);
   void OnTurn(LinkId link);
   void ReviewSpares(LocalTime now);
-  void ReplaceOutdatedSpare();
+  void OnFilesChecked(LocalTime now);
   void OnAttached(Entry& entry);
   void Close(LinkId link);
 
@@ -93,6 +93,8 @@ class SessionLinks final : public Connection::Listener {
   std::vector<std::shared_ptr<Connection>> probed_;  // They become spares once the session is open.
   LocalTime review_at_ = kNeverLocal;
   LocalTime check_credentials_at_{};
+  bool awaits_check_ = false;
+  CredentialSet newest_{};  // at the last check, or the first attach
   LocalTime holder_until_{};
 };
 

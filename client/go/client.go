@@ -57,6 +57,8 @@ type Client struct {
 	isClosing    bool
 	closeBy      time.Time
 	closed       event
+
+	hasDroppedSpares bool // after a denial, and until the cluster accepts a link
 }
 
 // An event happens once. err is valid after done is closed.
@@ -79,7 +81,8 @@ func New(config Config) (*Client, error) {
 	}
 	random := rand.New(rand.NewSource(time.Now().UnixNano()))
 	c.dialer, c.pool = dialer, newConnectionPool(&c.config, random, c)
-	c.spares = spares{client: c, random: random, budget: spareBudget{totals: processSpares}, reviewAt: never}
+	c.spares = spares{client: c, random: random, budget: spareBudget{totals: processSpares}, reviewAt: never,
+		newest: identity{dialer.ca.first(), dialer.certificate.first(), dialer.token.first()}}
 	return c, nil
 }
 
@@ -401,7 +404,7 @@ func (c *Client) onReply(l *link, f frame) {
 	r.onReply(f.message)
 	// An open session belongs to a principal, so only its attach proves new credentials.
 	if s := c.session; !l.isAccepted && refusal == nil && (s == nil || s.id == 0 || s.isAttached) {
-		l.isAccepted = true
+		l.isAccepted, c.hasDroppedSpares = true, false
 		l.identity.ca.accept()
 		l.identity.certificate.accept()
 		l.identity.token.accept()
@@ -438,7 +441,9 @@ func (c *Client) fallsBack(l *link, op opcode, refusal *pb.Error) bool {
 	if l.isAccepted || refusal.Code != pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED {
 		return false
 	}
-	if l.isReused { // Its credentials may be outdated.
+	if l.isReused && !c.hasDroppedSpares { // Its credentials may be outdated, and so may those of the other spares.
+		c.hasDroppedSpares = true
+		c.pool.stop()
 		return true
 	}
 	principal := l.identity.principal()

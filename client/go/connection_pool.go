@@ -209,6 +209,12 @@ func (p *connectionPool) setBudget(spares int) {
 	}
 }
 
+// onNewCredentials ends the pauses after refusals, because the nodes may accept the new credentials.
+func (p *connectionPool) onNewCredentials(now time.Duration) {
+	p.sparePlan.endRefusals(now)
+	p.dueAt = now
+}
+
 // replace dials the spare's node once more. The spare stays unless the new connection answers.
 func (p *connectionPool) replace(spare *link) { spare.isOutdated, p.dueAt = true, -never }
 
@@ -273,18 +279,21 @@ func (p *connectionPool) limit(l *link) time.Duration {
 // onConnected records that a node has accepted the TCP connection of a dial.
 func (p *connectionPool) onConnected(l *link, now time.Duration) {
 	l.state, p.dueAt = stateConnected, now
-	l.isAwaited = l.address.isOwn // A member that has accepted a connection is busy or frozen.
 	// A new client has measured no round trip yet, so the connect serves as one.
 	roundTrip := max(min(now-l.since, roundTripMax), p.roundTrip)
 	l.dueAt = l.since + p.limit(l) + 3*roundTrip
 	l.overdueAt = l.since + overdue + 3*p.roundTrip
-	l.address.dialAt = max(l.address.dialAt, l.since+step+3*p.roundTrip)
+	pause := step
+	if l.address.isOwn { // The member is busy or frozen, unless a proxy has accepted the connection in vain.
+		pause = max(step, p.choice.leaderPatience)
+	}
+	l.address.dialAt = max(l.address.dialAt, l.since+pause+3*p.roundTrip)
 }
 
 // onHandshake records the node's part of the TLS handshake. Behind a balancer, a holder must get
 // past a node that freezes in the middle of it.
 func (p *connectionPool) onHandshake(l *link, hasHolds bool, now time.Duration) {
-	if l.isAwaited || !hasHolds {
+	if l.isAwaited || l.address.isOwn || !hasHolds {
 		l.isAwaited, l.dueAt = true, max(l.dueAt, now+dialTimeout)
 	}
 }

@@ -53,6 +53,35 @@ func TestEndpointsThatWereAllDownAreComparedWhenTheyComeUp(t *testing.T) {
 	})
 }
 
+// Outdated knowledge
+
+func TestOutdatedListOfOneMemberIsNoMajority(t *testing.T) {
+	simulate(t, endpoints("a,b,c"), func(s *simulation) {
+		s.elect("a", "a")
+		s.advertise("a")
+		s.connect(0)
+		s.elect("b", "abc")
+		s.nodes["a"].reply = helloOf("a", "", featureRelay|featurePoll)
+		s.loseLeader("")
+		s.run(second)
+		s.expectTaken("b")
+	})
+}
+
+func TestProxyThatAcceptsADialInVainCostsAFifthOfTheTTL(t *testing.T) {
+	simulate(t, endpoints("a"), func(s *simulation) {
+		s.advertise("a")
+		s.connect(0)
+		s.nodes["a"].reply = nil
+		s.breakLink()
+		s.run(1500 * ms)
+		s.elect("a", "a")
+		s.run(600 * ms)
+		s.expectTaken("a")
+		s.expectDials(2, 2)
+	})
+}
+
 // Other clusters
 
 func foreignReplies() []proto.Message {

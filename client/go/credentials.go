@@ -66,6 +66,14 @@ func newCredential(config *Config, kind string, parse func([][]byte) (any, error
 	return c, nil
 }
 
+// first returns the version that newCredential has loaded. Call it before any dial.
+func (c *credential) first() *version {
+	if c == nil {
+		return nil
+	}
+	return c.newest
+}
+
 func (c *credential) load() (v *version, err error) {
 	v = &version{of: c, refusedAt: map[string]time.Time{}}
 	for _, path := range c.paths {

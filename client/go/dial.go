@@ -141,6 +141,7 @@ func (d *dialer) dialAs(ctx context.Context, to dial, host string) (transport, f
 // greet performs the TLS handshake and exchanges the hellos.
 func (d *dialer) greet(t *transport, to dial, host string) (frame, error) {
 	if config := t.identity.tlsConfig(d.config.TLS, host); config != nil {
+		probeWhileIdle(t.socket)
 		secure := tls.Client(t.socket, config)
 		if err := secure.Handshake(); errors.As(err, new(tls.RecordHeaderError)) {
 			return frame{}, permanentError{errors.New("the node does not use TLS")}

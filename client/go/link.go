@@ -47,7 +47,7 @@ type link struct {
 	overdueAt  time.Duration // From then on, it counts as absent.
 	relayAt    time.Duration // until when it must not relay to the leader that it has failed to reach
 	isShort    bool          // the last dial that its address may have
-	isAwaited  bool          // A second dial to its address would not help.
+	isAwaited  bool          // The node has begun to answer, so a second dial would not help.
 	isUnheard  bool          // It is a spare, and has not answered in this search.
 	isOutdated bool          // A connection with newer credentials should replace it.
 }

@@ -148,10 +148,11 @@ func (s *searchPlan) backOff(a *address, now time.Duration) {
 func (s *searchPlan) onServed() { s.backoff, s.retryAt = 0, -never }
 
 // hasMajority reports whether so many members are present that one of them hears of any leader.
-// After a while, the members may have changed.
+// The list may be outdated, so it is trusted only for a while.
 func (s *searchPlan) hasMajority(now time.Duration) bool {
 	present := filter(s.book.members, func(node uint64) bool {
 		return some(*s.links, func(l *link) bool { return l.node == node && l.state != stateDialing && now < l.overdueAt })
 	})
-	return now < s.beganAt+majorityTrust && 2*len(present) > len(s.book.members)
+	twice := 2 * len(present)
+	return now < s.beganAt+majorityTrust && twice > len(s.book.members) && twice > len(s.book.endpoints) && twice > 3
 }

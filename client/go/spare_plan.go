@@ -39,6 +39,12 @@ func (s *sparePlan) nextDialAt(a *address, now time.Duration) time.Duration {
 	return now + jitter(s.random, clamp(now-a.lostAt, sparePauseMin, sparePauseMax))
 }
 
+func (s *sparePlan) endRefusals(now time.Duration) {
+	for _, a := range s.book.all() {
+		a.dialAt = min(a.dialAt, s.nextDialAt(a, now))
+	}
+}
+
 func (s *sparePlan) isWanted(a *address, now time.Duration) bool {
 	isLeaders, node := s.book.isLeaders(a, a.node), a.node
 	if isLeaders {

@@ -91,6 +91,18 @@ func TestRefusedSpareIsSeldomDialedAndLogsNothing(t *testing.T) {
 	}
 }
 
+func TestNewCredentialsEndThePauseAfterARefusal(t *testing.T) {
+	simulate(t, endpoints("a"), func(s *simulation) {
+		s.nodes["b"].reply = &pb.Reason{Code: pb.ErrorCode_ERROR_CODE_PROTOCOL}
+		s.pool.setBudget(2)
+		s.search(time.Minute)
+		s.elect("a", "abc")
+		s.pool.onNewCredentials(s.now)
+		s.run(sparePauseMax + 100*ms)
+		s.expectOpen("a b c")
+	})
+}
+
 func TestSpareReturnsWithinTwentySecondsOfItsNode(t *testing.T) {
 	simulate(t, endpoints("a"), func(s *simulation) {
 		s.connect(2)

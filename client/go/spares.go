@@ -16,6 +16,7 @@ type spares struct {
 	reviewAt    time.Duration // never while the client has no session
 	checkAt     time.Duration // never while the files are being read
 	holderUntil time.Duration
+	newest      identity // at the last check
 }
 
 // review must run several times a second, and after the session has ended. Without TLS, a dial is
@@ -38,7 +39,7 @@ func (s *spares) review(now time.Duration) {
 	}
 	if now >= s.checkAt {
 		s.checkAt = now + jitter(s.random, credentialsCheck)
-		if some(c.pool.links, func(l *link) bool { return l.state == stateSpare }) {
+		if c.pool.sparesWanted() > 0 {
 			s.checkAt = never
 			c.spawn(s.replaceOutdatedSpare)
 		}
@@ -53,6 +54,10 @@ func (s *spares) replaceOutdatedSpare() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.checkAt = c.clock() + jitter(s.random, credentialsCheck)
+	if newest != s.newest {
+		s.newest = newest
+		c.pool.onNewCredentials(c.clock())
+	}
 	for _, l := range c.pool.links {
 		if l.state == stateSpare && l.versionsTried != newest {
 			l.versionsTried = newest

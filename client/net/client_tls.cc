@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <filesystem>
 #include <system_error>
+#include <thread>
 #include <utility>
 
 #include <lockd/boot_clock.h>
 #include "absl/strings/str_cat.h"
+#include "protocol/base/blocked_signals.h"
 #include "protocol/base/text.h"
 #include "protocol/base/text_file.h"
 #include "protocol/tls/token.h"
@@ -20,6 +22,7 @@ constexpr std::array<const char*, kCredentialKinds> kKindNames = {"CA file", "ce
                                                                   "token file"};
 // Content that cannot be loaded is tried again this often, because a certificate can become valid.
 constexpr int64_t kLoadRetryMs = 1'000;
+constexpr int64_t kRecentCheckMs = 5'000;
 
 // Symbolic links stay unresolved, because Kubernetes renews a file by replacing a link.
 std::string AbsolutePath(const std::string& path) {
@@ -37,6 +40,34 @@ bool IsSpecialFile(const std::string& path) {
 const std::string& KeyFileOf(const TlsOptions& tls) {
   return tls.key.empty() ? tls.certificate : tls.key;
 }
+
+absl::StatusOr<CredentialText> Read(CredentialKind kind, const std::string& path,
+                                    const std::string& key_path) {
+  for (const std::string* each : {&path, &key_path}) {
+    if (IsSpecialFile(*each)) {
+      return absl::InvalidArgumentError(absl::StrCat(*each, " is not a regular file"));
+    }
+  }
+  absl::StatusOr<std::string> text =
+      kind == kTokenFile ? tls::ReadTokenFile(path) : ReadSmallFile(kKindNames[kind], path);
+  if (!text.ok()) return text.status();
+  absl::StatusOr<std::string> key =
+      key_path.empty() ? std::string() : ReadSmallFile("key", key_path);
+  if (!key.ok()) return key.status();
+  return CredentialText{*std::move(text), *std::move(key)};
+}
+
+// A copy of what a check needs, because it may outlive the client.
+struct KnownFile {
+  CredentialKind kind;
+  std::string path;
+  std::string key_path;
+  CredentialText content;
+
+  [[nodiscard]] bool HasChanged() const {
+    return Read(kind, path, key_path).value_or(content) != content;
+  }
+};
 
 }  // namespace
 
@@ -88,16 +119,16 @@ ClientTls::Source ClientTls::MakeSource(const std::string& path, const std::stri
 // ---- Files
 
 void ClientTls::Reload(bool is_quiet) {
-  reloaded_at_ = BootClock::Read();
+  const LocalTime now = BootClock::Read();
   for (const CredentialKind kind : kEveryKind) {
-    if (sources_[kind].is_reloaded) Reload(kind, reloaded_at_, is_quiet);
+    if (sources_[kind].is_reloaded) Reload(kind, now, is_quiet);
   }
 }
 
 // This compares contents, because a time stamp is too coarse to show a second write in place.
 void ClientTls::Reload(CredentialKind kind, LocalTime now, bool is_quiet) {
   Source& source = sources_[kind];
-  const absl::StatusOr<CredentialText> read = Read(kind);
+  const absl::StatusOr<CredentialText> read = Read(kind, source.path, source.key_path);
   const CredentialText content = read.value_or(CredentialText{});
   absl::Status status = read.status();
   if (status.ok() && !source.versions.Recognize(content)) {
@@ -114,23 +145,6 @@ void ClientTls::Reload(CredentialKind kind, LocalTime now, bool is_quiet) {
   source.error = std::string(status.message());
   source.rejected = status.ok() ? CredentialText{} : content;
   source.retry_at = status.ok() ? now : AddMs(now, kLoadRetryMs);
-}
-
-absl::StatusOr<CredentialText> ClientTls::Read(CredentialKind kind) const {
-  const Source& source = sources_[kind];
-  for (const std::string* path : {&source.path, &source.key_path}) {
-    if (IsSpecialFile(*path)) {
-      return absl::InvalidArgumentError(absl::StrCat(*path, " is not a regular file"));
-    }
-  }
-  absl::StatusOr<std::string> text = kind == kTokenFile
-                                         ? tls::ReadTokenFile(source.path)
-                                         : ReadSmallFile(kKindNames[kind], source.path);
-  if (!text.ok()) return text.status();
-  absl::StatusOr<std::string> key =
-      source.key_path.empty() ? std::string() : ReadSmallFile("key", source.key_path);
-  if (!key.ok()) return key.status();
-  return CredentialText{*std::move(text), *std::move(key)};
 }
 
 absl::Status ClientTls::Validate(CredentialKind kind, const CredentialText& content) const {
@@ -154,7 +168,7 @@ absl::StatusOr<std::shared_ptr<tls::TlsContext>> ClientTls::MakeContext(
 // ---- Connections
 
 absl::StatusOr<std::shared_ptr<tls::TlsContext>> ClientTls::Choose(DialCredentials* dial) {
-  Reload(dial->is_quiet);
+  if (!dial->is_quiet) Reload(/*is_quiet=*/false);
   for (const CredentialKind kind : kEveryKind) {
     dial->used[kind] =
         sources_[kind].versions.Choose(BootClock::Read(), dial->address, dial->own[kind]);
@@ -170,9 +184,32 @@ absl::StatusOr<std::shared_ptr<tls::TlsContext>> ClientTls::Choose(DialCredentia
   return certificate.context;
 }
 
+void ClientTls::StartCheck() {
+  const LocalTime now = BootClock::Read();
+  if (*check_ != Check::kIdle || now < AddMs(checked_at_, kRecentCheckMs)) return;
+  checked_at_ = now;
+  std::vector<KnownFile> files;
+  for (const CredentialKind kind : kEveryKind) {
+    const Source& source = sources_[kind];
+    if (!source.is_reloaded) continue;
+    files.push_back({kind, source.path, source.key_path, source.versions.newest()->content});
+  }
+  *check_ = Check::kReading;
+  const BlockedSignals blocked;
+  try {
+    std::thread([check = check_, files = std::move(files)] {
+      *check = std::ranges::any_of(files, &KnownFile::HasChanged) ? Check::kChanged : Check::kIdle;
+    }).detach();
+  } catch (const std::system_error&) {  // The process has no thread left.
+    *check_ = Check::kIdle;
+  }
+}
+
 CredentialSet ClientTls::Newest() {
-  constexpr int64_t kRecentMs = 5'000;
-  if (BootClock::Read() >= AddMs(reloaded_at_, kRecentMs)) Reload(/*is_quiet=*/true);
+  if (*check_ == Check::kChanged) {
+    *check_ = Check::kIdle;
+    Reload(/*is_quiet=*/true);
+  }
   CredentialSet newest;
   for (const CredentialKind kind : kEveryKind) newest[kind] = sources_[kind].versions.newest();
   return newest;

@@ -15,6 +15,7 @@
 #define LOCKD_CLIENT_NET_CLIENT_TLS_H_
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -56,10 +57,14 @@ class ClientTls {
     warnings_ = std::move(warnings);
   }
 
-  // Reloads, sets `dial->used`, and returns the context for it. Fails if the chosen certificate can
-  // no longer be loaded because it has expired.
+  // Reloads unless the dial is quiet, sets `dial->used`, and returns the context for it. Fails if the
+  // chosen certificate can no longer be loaded because it has expired.
   [[nodiscard]] absl::StatusOr<std::shared_ptr<tls::TlsContext>> Choose(DialCredentials* dial);
-  // Returns the last versions that could be loaded. It may rely on a recent reload.
+  // Reads the files in another thread, unless that has happened recently. While sessions are renewed,
+  // a file system that hangs must not stop the loop.
+  void StartCheck();
+  [[nodiscard]] bool is_checking() const { return *check_ == Check::kReading; }
+  // Returns the last versions that could be loaded. Reloads only if a check has found a change.
   [[nodiscard]] CredentialSet Newest();
   // Returns the acceptable names for the node at `host`, starting with `host`. Its certificate must
   // match one of them.
@@ -79,6 +84,7 @@ class ClientTls {
   [[nodiscard]] bool HasOtherPrincipal(const DialCredentials& dial) const;
 
  private:
+  enum class Check : uint8_t { kIdle, kReading, kChanged };
   struct Source {
     std::string path;  // absolute
     std::string key_path;
@@ -97,7 +103,6 @@ class ClientTls {
   // Loads the files that have changed.
   void Reload(bool is_quiet);
   void Reload(CredentialKind kind, LocalTime now, bool is_quiet);
-  [[nodiscard]] absl::StatusOr<CredentialText> Read(CredentialKind kind) const;
   [[nodiscard]] absl::Status Validate(CredentialKind kind, const CredentialText& content) const;
   [[nodiscard]] absl::StatusOr<std::shared_ptr<tls::TlsContext>> MakeContext(
       const CredentialText& authority, const CredentialText& certificate) const;
@@ -106,7 +111,8 @@ class ClientTls {
   }
 
   std::array<Source, kCredentialKinds> sources_;
-  LocalTime reloaded_at_{};
+  const std::shared_ptr<std::atomic<Check>> check_ = std::make_shared<std::atomic<Check>>();
+  LocalTime checked_at_{};
   std::vector<std::string> typed_hosts_;
   std::shared_ptr<const internal::Warnings> warnings_ = std::make_shared<internal::Warnings>();
 };

@@ -25,7 +25,7 @@ class Credentials(NamedTuple):
 
 
 class Identity:
-    """Reads the files again before each dial, and falls back to the previous ones if a node refuses them.
+    """Reads the files again before each dial of a search, and falls back to the previous ones if a node refuses them.
 
     The three credentials change independently, so a wrong CA file does not block the renewal of the certificate.
     Only the driver's thread uses an identity. The driver logs and removes its `warnings`.
@@ -51,17 +51,23 @@ class Identity:
 
     def choose(self, endpoint: Endpoint, now: float, is_quiet: bool = False) -> Credentials:
         warnings = None if is_quiet else self.warnings
-        self.reload(now, warnings)
+        if not is_quiet:  # While the session is renewed, a file system that hangs must not stop this thread.
+            self.reload(now, warnings)
         authority, certificate, token = (each.choose(endpoint, now, warnings)
                                          for each in (self._authority, self._certificate, self._token))
         return Credentials(endpoint, authority, certificate, token, is_quiet)
 
-    def reload(self, now: float, warnings: list[str] | None) -> tuple[Version, Version, Version]:
-        """Reads the files again, and returns the newest versions."""
+    def reload(self, now: float, warnings: list[str] | None) -> None:
         self._authority.reload(lambda version: self._context(version, Version(())), now, warnings)
         self._certificate.reload(lambda version: self._context(self._authority.newest, version), now, warnings)
         self._token.reload(lambda version: None, now, warnings)
+
+    def newest(self) -> tuple[Version, Version, Version]:
         return self._authority.newest, self._certificate.newest, self._token.newest
+
+    def has_changed(self) -> bool:
+        """Returns whether `reload` would find new contents. Any thread may call it."""
+        return any(each.has_changed() for each in (self._authority, self._certificate, self._token))
 
     def context(self, used: Credentials) -> ssl.SSLContext | None:
         """Returns None for plain TCP. Raises OSError or ValueError if an earlier certificate cannot be loaded again."""

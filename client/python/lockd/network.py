@@ -1,4 +1,5 @@
 """The sockets of a client. Executes the core's dial, send and close outputs, and feeds the results back."""
+import contextlib
 import errno
 import os
 import select
@@ -108,6 +109,10 @@ class Network:
         self.spares.budget.give_back()
         for link_id in list(self._transports):
             self._close(link_id)
+        for addresses in self._addresses.values():
+            for connecting in list(addresses.connecting):
+                with contextlib.suppress(OSError):  # On Linux, this ends the dial and its thread.
+                    connecting.shutdown(socket.SHUT_RDWR)
         self._discard_dialed()
         self._selector.close()
         self._wake_writer.close()

@@ -1,5 +1,7 @@
 """Tells a client's pool how many spare connections it may keep, and which one has outdated credentials."""
+import contextlib
 import random
+import threading
 
 from .core import timers
 from .core.link import State
@@ -18,6 +20,9 @@ class Spares:
         self._machine, self._identity, self._transports = machine, identity, transports
         self._review_at = self._check_at = NEVER  # while the client has no session
         self._holder_until = -NEVER
+        self._newest = identity.newest()  # at the last check
+        self._is_reading = False
+        self._has_changed: bool | None = None  # the result of a read, until it is used
 
     def review(self, has_holds: bool, now: float) -> float:
         """Returns the time by which it must be called again. Without TLS, a dial is cheap, and a client keeps no spares."""
@@ -29,19 +34,32 @@ class Spares:
             return self._review_at
         wanted = machine.pool.spares_wanted() if has_session else 0
         machine.pool.set_budget(self.budget.ask(wanted, now < self._holder_until, now))
-        if now >= self._check_at:
-            self._replace_outdated_spare(now)
+        if self._has_changed is not None:
+            self._on_files_read(now)
+        if now >= self._check_at and not self._is_reading and machine.pool.spares_wanted():
+            with contextlib.suppress(RuntimeError):  # The process cannot start another thread.
+                threading.Thread(target=self._read_files, name="lockd files", daemon=True).start()
+                self._is_reading = True
         if now >= self._check_at or self._review_at == NEVER:
             self._check_at = now + timers.CREDENTIALS_CHECK * random.SystemRandom().uniform(0.5, 1)
         self._review_at = now + _REVIEW_INTERVAL if has_session else NEVER
         return self._review_at
 
-    def _replace_outdated_spare(self, now: float) -> None:
+    def _read_files(self) -> None:
+        """It has its own thread, so that a file system that hangs does not stop the renewal of locks."""
+        self._has_changed = self._identity.has_changed()
+
+    def _on_files_read(self, now: float) -> None:
         """Each spare gets one attempt for each change of the files, because the nodes may refuse the new ones."""
-        for link in self._machine.pool.links.values():
-            if link.state is State.SPARE:
-                newest, transport = self._identity.reload(now, None), self._transports[link.id]
-                if transport.versions_tried != newest:
-                    transport.versions_tried = newest
-                    self._machine.pool.replace(link)
-                    return
+        if self._has_changed:
+            self._identity.reload(now, None)
+        self._has_changed, self._is_reading = None, False
+        pool, newest = self._machine.pool, self._identity.newest()
+        if newest != self._newest:
+            self._newest = newest
+            pool.on_new_credentials(now)
+        for link in pool.links.values():
+            if link.state is State.SPARE and self._transports[link.id].versions_tried != newest:
+                self._transports[link.id].versions_tried = newest
+                pool.replace(link)
+                return

@@ -59,6 +59,13 @@ class Versions:
                 warnings.append(f"cannot reload the {self._kind} {self._path}, so the previous one stays in use: {error}")
             self._rejected, self._retry_at = (content, str(error)), now + _LOAD_RETRY_SECONDS
 
+    def has_changed(self) -> bool:
+        """Reads the files without loading them. Any thread may call it."""
+        try:
+            return self._read is not None and self._read() != self.newest.content
+        except (OSError, ValueError):
+            return False
+
     def choose(self, endpoint: Endpoint, now: float, warnings: list[str] | None) -> Version:
         """Returns the version for a dial. The node's own refusals count most, and those of other nodes break a tie."""
         if warnings is not None and self.is_unproven(self.newest) and self.newest.refusal and not self.newest.is_refusal_reported:

@@ -176,7 +176,8 @@ bool ConnectionPool::IsWantedInSearch(LocalTime now, const Address& address) con
   return is_leaders || !HasMajority(now);
 }
 
-// One node of a majority hears of any leader.
+// One node of a majority hears of any leader. The list may be outdated, so it is trusted only for a
+// while.
 bool ConnectionPool::HasMajority(LocalTime now) const {
   const auto answers = [&](NodeId member) {
     return Count([&](const Connection& each) {
@@ -184,8 +185,10 @@ bool ConnectionPool::HasMajority(LocalTime now) const {
                     now < OverdueAt(each);
            }) > 0;
   };
+  const int64_t endpoints = std::ranges::count(addresses_, true, &Address::is_endpoint);
+  const int64_t size = std::max<int64_t>({std::ssize(members_), endpoints, 3});
   return now < AddMs(search_began_at_, kMajorityTrustMs) &&
-         2 * std::ranges::count_if(members_, answers) > std::ssize(members_);
+         2 * std::ranges::count_if(members_, answers) > size;
 }
 
 bool ConnectionPool::IsLeaders(absl::string_view address, NodeId node) const {
@@ -287,6 +290,12 @@ size_t ConnectionPool::spares_wanted() const {
 
 void ConnectionPool::set_budget(size_t spares) {
   if (std::exchange(budget_, spares) != spares && mode_ == Mode::kSettled) wakeup_ = LocalTime();
+}
+
+void ConnectionPool::OnNewCredentials(LocalTime now) {
+  wakeup_ = LocalTime();
+  for (Address& address : addresses_)
+    address.dial_at = std::min(address.dial_at, NextSpareAt(now, address));
 }
 
 bool ConnectionPool::AwaitsNotice() const {

@@ -94,6 +94,8 @@ class ConnectionPool {
   [[nodiscard]] LinkId Adopt(LocalTime now, const std::string& address);
   // Dials the node of this spare once more. The spare stays unless the new connection answers.
   void Replace(LinkId link);
+  // Ends the pauses after refusals, because the nodes may accept the new credentials.
+  void OnNewCredentials(LocalTime now);
   // Returns true if a spare would announce a new leader, and none has done so.
   [[nodiscard]] bool AwaitsNotice() const;
 
@@ -137,7 +139,7 @@ class ConnectionPool {
     LocalTime connected_at{};
     LocalTime relay_at{};  // until when it must not relay to the leader that it has failed to reach
     bool is_short = false;     // the last dial that its address may have
-    bool is_awaited = false;   // A second dial to its address would not help.
+    bool is_awaited = false;   // The node has begun to answer, so a second dial would not help.
     bool is_unheard = false;   // It is a spare, and has not answered in this search.
     bool is_parking = false;   // Its first hello asks for that.
     bool is_outdated = false;  // see Replace

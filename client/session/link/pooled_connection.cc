@@ -80,14 +80,14 @@ std::string ConnectionPool::OnConnected(LocalTime now, LinkId link, const LinkId
   dial->state = State::kConnected;
   dial->connected_at = now;
   dial->identity = identity;
-  // A member that has accepted a connection is busy or frozen.
-  Address* const address = FindAddress(dial->address);
-  dial->is_awaited = address != nullptr && address->is_own;
   // A new client has measured no round trip yet, so the connect serves as one.
   const int64_t connect_ns = std::min(now - dial->since, kRoundTripNsMax);
   dial->due = AddMs(dial->since, LimitMs(*dial)) + 3 * std::max(connect_ns, round_trip_ns_);
-  if (address != nullptr) {
-    address->dial_at = std::max(address->dial_at, AddMs(dial->since, kStepMs) + 3 * round_trip_ns_);
+  if (Address* const address = FindAddress(dial->address)) {
+    // A member that has accepted a connection is busy or frozen, unless a proxy has done so in vain.
+    const int64_t pause_ns =
+        std::max(kStepMs * kNanosPerMilli, address->is_own ? leader_patience_ns_ : 0);
+    address->dial_at = std::max(address->dial_at, dial->since + pause_ns + 3 * round_trip_ns_);
   }
   dial->is_parking = options_.has_standbys && !is_searching();
   return dial->is_parking ? RequestEncoder::StandbyHello(cluster_id_) : HelloOf(*dial);
@@ -103,7 +103,9 @@ std::string ConnectionPool::HelloOf(const Connection& connection) const {
 // Behind a balancer, a holder must get past a node that freezes in the middle of a handshake.
 void ConnectionPool::OnHandshake(LocalTime now, LinkId link, bool has_holds) {
   Connection* const dial = Touch(link);
-  if (dial == nullptr || dial->has_answered() || (has_holds && !dial->is_awaited)) return;
+  if (dial == nullptr || dial->has_answered()) return;
+  const Address* const address = FindAddress(dial->address);
+  if (has_holds && !dial->is_awaited && (address == nullptr || !address->is_own)) return;
   dial->is_awaited = true;
   dial->due = std::max(dial->due, AddMs(now, ConnectTimeoutMs()));
 }

@@ -3,13 +3,16 @@ import json
 import signal
 import socket
 import ssl
+import threading
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from unittest import mock
 
 import lockd
 from lockd import lock_pb2 as pb
+from lockd import tls_files
 from lockd.addresses import Addresses
 from lockd.core.operations import Outputs
 from lockd.endpoints import Endpoint
@@ -99,6 +102,25 @@ class ClusterTest(unittest.TestCase):
                     self.assertEqual(client.get("a").status, "free")
                 else:
                     self.assertRaises(lockd.Unavailable, client.get, "a")
+
+    def test_credential_files_that_hang_stop_no_renewal(self) -> None:
+        cluster, is_hanging, is_done = SecureCluster(self, 3), threading.Event(), threading.Event()
+
+        def read_files(*paths: Path) -> tuple[bytes, ...]:
+            if lock:
+                is_hanging.set()
+                is_done.wait()
+            return tls_files.read_files(*paths)
+
+        lock = None
+        self.enterContext(mock.patch("lockd.identity.read_files", read_files))
+        self.enterContext(mock.patch("lockd.core.timers.CREDENTIALS_CHECK", 0))
+        client = self.enterContext(lockd.Client(cluster.endpoints[cluster.leader()], tls=cluster.tls("shop"), ttl=3600))
+        self.addCleanup(is_done.set)
+        lock = client.lock("a")
+        self.assertTrue(is_hanging.wait(TIMEOUT))
+        self.assertTrue(eventually(lambda: sum(cluster.metric(node, "spare_connections") for node in range(3)) == 2))
+        lock.release()
 
     def test_overlapping_dials_skip_no_host_name(self) -> None:
         learned = Endpoint("leader.test", 7420)

@@ -40,6 +40,34 @@ class ConnectionPoolTest(CoreTestCase):
         self.acquire(2)
         self.assertEqual(len(self.sent(wire.OPEN, "c")), 1)
 
+    def test_an_outdated_list_of_one_member_is_no_majority(self) -> None:
+        self.start("a,b,c")
+        self.nodes = {"a": polled("a", "a") | members("a")}
+        self.acquire(1)
+        self.elect("b")
+        self.nodes["a"] = polled("a")
+        self.push(wire.NOT_LEADER, pb.NotLeader())
+        self.run_for(1)
+        self.assertEqual(self.attached(), ["b"])
+
+    def test_a_proxy_that_accepts_a_dial_in_vain_costs_a_fifth_of_the_ttl(self) -> None:
+        self.nodes["a"] = script = polled("a", "a") | members("a")
+        self.acquire(1)
+        self.nodes["a"] = FROZEN
+        self.break_links()
+        self.run_for(1.5)
+        self.nodes["a"] = script
+        self.run_for(0.6)
+        self.assertEqual((self.attached(), self.dialed()), (["a"], ["a"] * 3))
+
+    def test_a_denial_is_believed_although_each_relay_has_to_wait(self) -> None:
+        self.hold_at_a("a,b")
+        self.nodes["a"] = FROZEN
+        for host in "bc":
+            self.nodes[host][wire.ATTACH] = pb.Error(code=pb.ERROR_CODE_PERMISSION_DENIED)
+        self.run_for(5)
+        self.assertEqual((len(self.attached()), self.machine.has_session()), (2, False))
+
     def test_a_balancer_is_dialed_ever_more_rarely_while_it_leads_to_the_same_node(self) -> None:
         self.hold_at_a("balancer")
         self.nodes = {"a": polled("a")}
@@ -182,8 +210,8 @@ class ConnectionPoolTest(CoreTestCase):
         self.nodes = dict.fromkeys("abcxyz", FROZEN)
         self.acquire(60)
         dials = [len(self.sent(wire.HELLO, host)) for host in self.nodes]
-        self.assertEqual(self.links_max, 1 + 3 * 2 + 3, "the silent link stays open, and a member's own address has one dial")
-        self.assertTrue(min(dials) > 5 and sum(dials) < 200, dials)
+        self.assertEqual(self.links_max, 1 + 6 * 2, "the silent link stays open beside two dials of each address")
+        self.assertTrue(min(dials) > 5 and sum(dials) < 220, dials)
 
     def test_a_busy_node_may_take_seconds_for_a_hello(self) -> None:
         self.acquire()

@@ -93,6 +93,25 @@ class SparesTest(CoreTestCase):
             self.run_for(304)
             self.assertEqual(self.open_hosts(), "abc")
 
+    def test_new_credentials_end_the_pause_after_a_refusal(self):
+        self.begin()
+        self.nodes["b"] = {wire.HELLO: pb.Reason(code=pb.ERROR_CODE_PROTOCOL)}
+        self.acquire(60)
+        self.elect("a")
+        self.machine.pool.on_new_credentials(self.now)
+        self.run_for(20.1)
+        self.assertEqual(self.open_hosts(), "abc")
+
+    def test_a_denial_on_a_spare_replaces_all_of_them(self):
+        hold, old = self.hold_with_spares(), set(self.links)
+        self.elect("b", "bc")
+        self.hello_times["b"] = 0.01
+        replies = iter([pb.Error(code=pb.ERROR_CODE_PERMISSION_DENIED)])
+        self.nodes["b"][wire.ATTACH] = lambda request: next(replies, None)
+        self.break_links("a")
+        self.run_for(TTL)
+        self.assertEqual((hold.loss, self.open_hosts(), old & self.links.keys() - {min(old)}), ("", "bc", set()))
+
     def test_a_spare_returns_within_half_a_minute_of_its_node(self):
         self.hold_with_spares()
         del self.nodes["b"]

@@ -12,9 +12,8 @@ _SIMPLE_AFTER = 0.5  # seconds for which old followers must name a leader before
 class ConnectionChoice:
     """The leader is taken at once. A relay may have to wait, because it and the later move cost two handshakes."""
 
-    def __init__(self, window: float) -> None:
-        """`window` is the TTL, or the disconnect grace if that is shorter."""
-        self._leader_patience = min(window / 5, timers.LEADER_PATIENCE_MAX)
+    def __init__(self, leader_patience: float) -> None:
+        self._leader_patience = leader_patience
         self._is_direct = False  # The last search ended at a leader's own address.
         self._used_leader = 0  # the node that led then
         self._named_leader = 0  # by the last hello of this search that named one

@@ -34,8 +34,9 @@ class ConnectionPool:
         self.probe = ClusterProbe(self.book, outputs)
         self._search = SearchPlan(self.book, self.probe, self.links.values(), random)
         self._spares = SparePlan(self.book, self.links.values(), random)
-        self._choice = ConnectionChoice(config.silence_max)
+        self._leader_patience = min(config.silence_max / 5, timers.LEADER_PATIENCE_MAX)
         self._spare_patience = min(config.silence_max / 10, timers.OVERDUE)
+        self._choice = ConnectionChoice(self._leader_patience)
         self._outputs = outputs
         self._link_ids = itertools.count(1)
         self._used: Link | None = None  # the link that was found last
@@ -151,6 +152,11 @@ class ConnectionPool:
         if spares != self._spares.budget:
             self._spares.budget, self.due_at = spares, -NEVER
 
+    def on_new_credentials(self, now: float) -> None:
+        """A node that has refused the old ones may accept these."""
+        self._spares.end_refusals(now)
+        self.due_at = now
+
     def replace(self, spare: Link) -> None:
         """Dials its node once more. The spare stays unless the new connection answers."""
         spare.is_outdated, self.due_at = True, -NEVER
@@ -191,22 +197,23 @@ class ConnectionPool:
 
     def _limit(self, dial: Link) -> float:
         """Returns the time from the dial to the hello, without the round trips."""
-        if dial.is_short and not dial.is_awaited:
+        if dial.is_short:
             return clamp((dial.since - self._search.began_at) / 4, STEP, timers.SHORT_DIAL_MAX)
         return timers.DIAL_TIMEOUT
 
     def on_connected(self, dial: Link, now: float) -> None:
         dial.state, self.due_at = State.CONNECTED, now
-        dial.is_awaited = dial.address.is_own  # A member that has accepted a connection is busy or frozen.
         # A new client has measured no round trip yet, so the connect serves as one.
         round_trip = max(min(now - dial.since, timers.ROUND_TRIP_MAX), self._round_trip)
         dial.due_at = dial.since + self._limit(dial) + 3 * round_trip
         dial.overdue_at = dial.since + timers.OVERDUE + 3 * self._round_trip
-        dial.address.dial_at = max(dial.address.dial_at, dial.since + STEP + 3 * self._round_trip)
+        # A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
+        pause = max(STEP, self._leader_patience if dial.address.is_own else 0)
+        dial.address.dial_at = max(dial.address.dial_at, dial.since + pause + 3 * self._round_trip)
 
     def on_handshake(self, dial: Link, has_holds: bool, now: float) -> None:
         """Behind a balancer, a holder must get past a node that freezes in the middle of a handshake."""
-        if not dial.hello and (dial.is_awaited or not has_holds):
+        if not dial.hello and (dial.is_awaited or dial.address.is_own or not has_holds):
             dial.is_awaited, dial.due_at = True, max(dial.due_at, now + timers.DIAL_TIMEOUT)
 
     # ---- Hellos

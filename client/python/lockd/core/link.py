@@ -67,7 +67,7 @@ class Link:
         self.overdue_at = NEVER  # From then on, it counts as absent.
         self.relay_at = -NEVER  # until when it must not relay to the leader that it has failed to reach
         self.is_short = False  # the last dial that its address may have
-        self.is_awaited = False  # A second dial to its address would not help.
+        self.is_awaited = False  # The node has begun to answer, and a second dial to its address would not help.
         self.is_unheard = False  # It is a spare, and has not answered in this search.
         self.is_outdated = False  # A connection with newer credentials should replace it.
 

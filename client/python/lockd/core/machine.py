@@ -56,6 +56,7 @@ class Machine:
         self._slowdown = 1  # grows while the leader is slow, so that the client does not reconnect again and again
         self._warned_at = -NEVER
         self._has_fallen_back = False  # The last denial was answered with other credentials.
+        self._has_dropped_spares = False  # after a denial, because their credentials may have been outdated
         self._may_give_back = False  # A hello has shown feature level 6. A restarted relay may show less.
 
     @property
@@ -410,7 +411,9 @@ class Machine:
             if isinstance(message, pb.Error) and message.code not in _REQUEST_ERRORS:
                 self._drop_link(link, wire.text(message.message), now, message.leader, may_keep=message.code in _LEADER_ERRORS)
                 return
-            if link.is_reused and not link.is_accepted and _is_denial(message):
+            if link.is_reused and not link.is_accepted and not self._has_dropped_spares and _is_denial(message):
+                self._has_dropped_spares = True
+                self.pool.stop()
                 self.disconnected(link.id, wire.text(message.message), now)
                 return
             if not link.is_accepted and self._falls_back(link, opcode, message):
@@ -427,7 +430,7 @@ class Machine:
                 self._slowdown = 1
             pending.handler(pending.context, message, now)
             if not link.is_accepted and not isinstance(message, pb.Error) and not self._has_detached_session():
-                link.is_accepted, self._has_fallen_back = True, False
+                link.is_accepted, self._has_fallen_back, self._has_dropped_spares = True, False, False
                 self.outputs.accepted.append(link.id)
         elif isinstance(message, pb.NotLeader):
             self._drop_link(link, "the node is no longer the leader", now, message.leader, may_keep=True)

@@ -96,7 +96,8 @@ class SearchPlan:
         self.backoff, self._retry_at = 0.0, -NEVER
 
     def _has_majority(self, now: float) -> bool:
-        """One node of a majority hears of any leader. After a while, the members may have changed."""
+        """One node of a majority hears of any leader. The list may be outdated, so it is trusted only for a while."""
         present = {link.node for link in self._links if link.state is not State.DIALING and now < link.overdue_at}
         members = self._book.members
-        return now < self.began_at + timers.MAJORITY_TRUST and 2 * len(present.intersection(members)) > len(members)
+        size = max(len(members), len(self._book.endpoints), 3)
+        return now < self.began_at + timers.MAJORITY_TRUST and 2 * len(present.intersection(members)) > size

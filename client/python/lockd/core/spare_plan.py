@@ -69,6 +69,10 @@ class SparePlan:
             else:
                 address.dial_at = self.next_dial_at(address, now)
 
+    def end_refusals(self, now: float) -> None:
+        for address in self._book:
+            address.dial_at = min(address.dial_at, self.next_dial_at(address, now))
+
     def _needs(self, node: int) -> bool:
         """`node` is zero for an address that has never answered."""
         is_member = node in self._book.members or not self._book.members

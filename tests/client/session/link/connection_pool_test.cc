@@ -161,13 +161,26 @@ TEST(ConnectionPool, KeepsOneLinkToAMemberWithoutALeader) {
   EXPECT_EQ(world.CountOf("a"), 1);
 }
 
-TEST(ConnectionPool, BeginsOneHandshakeWithEachBusyMember) {
+TEST(ConnectionPool, DoublesADialThatAMemberHasAcceptedOnlyLateAndBeforeItsHandshake) {
+  for (const bool has_begun : {false, true}) {
+    PoolWorld world({"a"});
+    world.SetMembers({"a"});
+    world.pool.set_patience(0, 2'000 * kNanosPerMilli);
+    world.pool.Start(world.now);
+    world.Run(100, All(Does::kAccept));
+    if (has_begun) world.pool.OnHandshake(world.now, world.LinkTo("a"), /*has_holds=*/true);
+    EXPECT_FALSE(world.Run(1'890, All(Does::kLead)));
+    EXPECT_EQ(world.Run(20, All(Does::kLead)), !has_begun);
+  }
+}
+
+TEST(ConnectionPool, TakesAnOutdatedListOfOneMemberForNoMajority) {
   PoolWorld world({"a", "b", "c"});
-  world.SetMembers({"a", "b", "c"});
+  world.SetMembers({"a"});
+  world.leader = 2;
   world.pool.Start(world.now);
-  world.Run(5'000, All(Does::kAccept));
-  EXPECT_THAT(world.dialled, testing::ElementsAre("a", "b", "c"));
-  EXPECT_TRUE(world.Run(10, All(Does::kLead)));
+  EXPECT_TRUE(
+      world.Run(300, ByAddress({{"a", {Does::kLackLeader, 1, 1}}, {"b", {Does::kLead, 1, 2}}})));
 }
 
 TEST(ConnectionPool, OnlyAHolderDoublesAHandshakeThatABalancerHasBegun) {

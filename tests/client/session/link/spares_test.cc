@@ -115,6 +115,16 @@ TEST(PoolSpares, AreSeldomDialledWhereTheyAreRefusedOrMeetAnotherCluster) {
   EXPECT_THAT(world.open, IsEmpty());
 }
 
+TEST(PoolSpares, ThatWereRefusedAreDialledWithNewCredentials) {
+  Spares world({});
+  world.faulty = {{"b", {Does::kTurnAway}}};
+  world.Pass(60'000);
+  world.faulty.clear();
+  world.pool.OnNewCredentials(world.now);
+  world.Pass(20'010);
+  EXPECT_THAT(world.OpenAddresses(), UnorderedElementsAre("b", "c"));
+}
+
 TEST(PoolSpares, ReturnWithinHalfAMinuteOfTheirNode) {
   for (const Does down : {Does::kRefuse, Does::kNothing}) {
     Spares world({});

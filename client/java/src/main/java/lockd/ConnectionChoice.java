@@ -10,7 +10,7 @@ import java.util.List;
  * <p>The leader is taken at once. A relay may have to wait, because it and the later move cost two handshakes.
  */
 final class ConnectionChoice {
-  private final long leaderPatience;
+  final long leaderPatience;
   private boolean isDirect; // The last search ended at a leader's own address.
   private long usedLeader; // the node that led then
   private long namedLeader; // by the last hello of this search that named one

@@ -190,6 +190,12 @@ final class ConnectionPool {
     spares.budget = budget;
   }
 
+  /** A node that has refused the old ones may accept these. */
+  void onNewCredentials(long now) {
+    spares.endRefusals(now);
+    dueAt = now;
+  }
+
   /** Dials its node once more, with the newest credentials. The spare stays unless the new connection answers. */
   void replace(Link spare) {
     spare.isOutdated = true;
@@ -204,16 +210,17 @@ final class ConnectionPool {
   void onConnected(Link dial, long now) {
     dueAt = now;
     dial.state = State.CONNECTED;
-    dial.isAwaited = dial.address.isOwn; // A member that has accepted a connection is busy or frozen.
     // A new client has measured no round trip yet, so the connect serves as one.
     dial.dueAt = dial.since + limit(dial) + 3 * Math.max(Math.min(now - dial.since, Timers.ROUND_TRIP_MAX), roundTrip);
     dial.overdueAt = dial.since + Timers.OVERDUE + 3 * roundTrip;
-    dial.address.dialAt = Math.max(dial.address.dialAt, dial.since + STEP + 3 * roundTrip);
+    // A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
+    long pause = Math.max(STEP, dial.address.isOwn ? choice.leaderPatience : 0);
+    dial.address.dialAt = Math.max(dial.address.dialAt, dial.since + pause + 3 * roundTrip);
   }
 
   /** Behind a balancer, a holder must get past a node that freezes in the middle of a handshake. */
   void onHandshake(Link dial, boolean hasHolds, long now) {
-    dial.isAwaited |= !hasHolds;
+    dial.isAwaited |= dial.address.isOwn || !hasHolds;
     if (dial.isAwaited) dial.dueAt = Math.max(dial.dueAt, now + DIAL_TIMEOUT);
   }
 

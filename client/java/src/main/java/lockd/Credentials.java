@@ -94,6 +94,11 @@ final class Credentials {
         isNewPrincipal && refusals < versions.size());
   }
 
+  /** Returns the last contents that could be loaded. It never blocks. */
+  Version newest() {
+    return newest;
+  }
+
   /** Records that a leader has served a request with these credentials. It never blocks. */
   void onAccepted(Choice choice) {
     // A spare can be older than the credentials that have worked since its dial.

@@ -64,6 +64,7 @@ final class Engine {
   private long nextWarningAt;
   private long closeReturnsAt = Clock.NEVER;
   private int slowdown = 1; // grows while the leader is slow, so that the client does not reconnect again and again
+  private boolean hasDroppedSpares; // after a denial, and until the cluster accepts a link
   private boolean isTicking;
   private boolean isClosed;
 
@@ -511,8 +512,7 @@ final class Engine {
     if (reply instanceof Reply.Failure failure && !link.answersTest(frame)) {
       boolean lacksLeader = failure.code() == Reply.Failure.NOT_LEADER || failure.code() == Reply.Failure.UNAVAILABLE;
       if (lacksLeader && frame.opcode() != Frame.REASON && link.hello.offers(Frame.FEATURE_POLL)) pool.takeBack(link, now);
-      boolean fallsBack = fallsBack(frame.opcode(), failure);
-      if (fallsBack && !link.isReused) link.onRefused();
+      boolean fallsBack = fallBack(frame.opcode(), failure);
       if (fallsBack || frame.requestId() == 0 || failure.needsReconnect()) {
         disconnect(failure.message(), failure.leader());
         return;
@@ -538,6 +538,7 @@ final class Engine {
     }
     if (!link.isAccepted && !hasDetachedSession()) {
       link.isAccepted = true;
+      hasDroppedSpares = false;
       settings.credentials().onAccepted(link.connection.credentials);
       if (!link.connection.credentials.isNewest() && !link.isQuiet) {
         Threads.warn(link.address.endpoint + " did not accept the new TLS files or access token; using the previous "
@@ -565,14 +566,21 @@ final class Engine {
   }
 
   /**
-   * Returns whether other credentials may avoid this failure. A session belongs to its principal, so it tries them
+   * Returns true, and prepares the next dial, if other credentials may avoid this failure.
+   * A session belongs to its principal, so it tries them
    * until its lease ends. Other requests try each once, so that the caller learns of a real denial.
    */
-  private boolean fallsBack(int opcode, Reply.Failure failure) {
+  private boolean fallBack(int opcode, Reply.Failure failure) {
     if (link.isAccepted || failure.code() != Reply.Failure.PERMISSION_DENIED) return false;
-    if (link.isReused) return true; // Its credentials may be outdated.
+    if (link.isReused && !hasDroppedSpares) { // Its credentials may be outdated, and so may those of the other spares.
+      hasDroppedSpares = true;
+      pool.stop();
+      return true;
+    }
     Credentials.Choice used = link.connection.credentials;
-    return opcode == Frame.ATTACH ? used.hasAlternatives() && hasDetachedSession() : used.mayFallBack();
+    boolean fallsBack = opcode == Frame.ATTACH ? used.hasAlternatives() && hasDetachedSession() : used.mayFallBack();
+    if (fallsBack) link.onRefused();
+    return fallsBack;
   }
 
   private boolean hasDetachedSession() {

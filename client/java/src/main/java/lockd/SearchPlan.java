@@ -118,12 +118,13 @@ final class SearchPlan {
     retryAt = -NEVER;
   }
 
-  /** One node of a majority hears of any leader. After a while, the members may have changed. */
+  /** One node of a majority hears of any leader. The list may be outdated, so it is trusted only for a while. */
   private boolean hasMajority(long now) {
     int present = 0;
     for (long member : book.members) {
       if (links.stream().anyMatch(it -> it.node == member && it.state != Link.State.DIALING && now < it.overdueAt)) present++;
     }
-    return now < beganAt + Timers.MAJORITY_TRUST && 2 * present > book.members.size();
+    int size = Math.max(Math.max(book.members.size(), book.endpoints.size()), 3);
+    return now < beganAt + Timers.MAJORITY_TRUST && 2 * present > size;
   }
 }

@@ -38,6 +38,13 @@ final class SparePlan {
     return isSupported ? (book.members.isEmpty() ? book.endpoints : book.members).size() - 1 : 0;
   }
 
+  void endRefusals(long now) {
+    for (Address address : book.all()) {
+      address.spareRefusals = 0;
+      address.dialAt = Math.min(address.dialAt, nextDialAt(address, now));
+    }
+  }
+
   long nextDialAt(Address address, long now) {
     return now + Timers.jitter(random, Timers.clamp(now - address.lostAt, Timers.SPARE_PAUSE_MIN, Timers.SPARE_PAUSE_MAX));
   }

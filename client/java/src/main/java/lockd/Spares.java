@@ -19,6 +19,7 @@ final class Spares {
   private long reviewAt = NEVER; // while the client has no session
   private long checkAt;
   private long holderUntil = -NEVER;
+  private Credentials.Version lastRead;
   private volatile boolean isReading;
   private volatile Credentials.Version newest; // what the last check has read, until the next review
 
@@ -27,6 +28,7 @@ final class Spares {
     this.budget = budget;
     this.credentials = credentials;
     this.fileReader = fileReader;
+    lastRead = credentials.newest();
   }
 
   /** A client that takes and releases locks all the time should not gain and lose its spares. */
@@ -42,10 +44,10 @@ final class Spares {
     reviewAt = mayKeep ? now + REVIEW_INTERVAL : NEVER;
     pool.setBudget(budget.ask(mayKeep ? pool.sparesWanted() : 0, now < holderUntil, now));
     if (!mayKeep) return;
-    replaceOutdatedSpare();
+    onFilesRead(now);
     if (now < checkAt) return;
     planCheck(now);
-    if (!isReading && !pool.links.isEmpty()) Threads.tryStart(fileReader, this::readFiles);
+    if (!isReading && pool.sparesWanted() > 0) Threads.tryStart(fileReader, this::readFiles);
   }
 
   private void planCheck(long now) {
@@ -64,10 +66,12 @@ final class Spares {
   }
 
   /** Each spare gets one attempt for each change of the files, because the nodes may refuse the new ones. */
-  private void replaceOutdatedSpare() {
+  private void onFilesRead(long now) {
     Credentials.Version version = newest;
     if (version == null) return;
     newest = null;
+    if (!version.equals(lastRead)) pool.onNewCredentials(now);
+    lastRead = version;
     for (Link link : pool.links) {
       if (link.state != Link.State.SPARE || version.equals(link.connection.versionTried)) continue;
       link.connection.versionTried = version;

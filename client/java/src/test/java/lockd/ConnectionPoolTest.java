@@ -47,6 +47,28 @@ public class ConnectionPoolTest {
   }
 
   @Test
+  public void anOutdatedListOfOneMemberIsNoMajority() {
+    SimulatedClient client = new SimulatedClient("a,b,c").elect("a", "a", POLLS);
+    client.members = List.of("a");
+    client.warmUp(1000).elect("b", "abc", POLLS).put("a", hello("a", "", POLLS));
+    client.loseLeader("");
+    client.run(1000);
+    assertEquals(List.of("b"), client.taken);
+  }
+
+  @Test
+  public void aProxyThatAcceptsADialInVainCostsAFifthOfTheTtl() {
+    SimulatedClient client = new SimulatedClient("a").elect("a", "a", POLLS);
+    client.members = List.of("a");
+    client.warmUp(1000).freeze("a");
+    client.breakLink();
+    client.run(1500);
+    client.elect("a", "a", POLLS).run(600);
+    assertEquals(List.of("a"), client.taken);
+    assertEquals(2, client.dialsTo("a"));
+  }
+
+  @Test
   public void aBalancerThatLeadsToTheSameNodeIsDialedEverMoreRarely() {
     SimulatedClient client = holdAtA("balancer").elect("", "a", POLLS);
     client.loseLeader("");

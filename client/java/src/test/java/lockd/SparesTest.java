@@ -121,6 +121,16 @@ public class SparesTest {
   }
 
   @Test
+  public void newCredentialsEndThePauseAfterARefusal() {
+    SimulatedClient client = begin("a", 2);
+    client.put("b", failure(Reply.Failure.PROTOCOL, ""));
+    client.run(60_000);
+    client.pool.onNewCredentials(client.now);
+    client.elect("a", "abc", SPARES).run(20_100);
+    assertEquals("abc", client.openHosts());
+  }
+
+  @Test
   public void aSpareReturnsWithinHalfAMinuteOfItsNode() {
     SimulatedClient client = holdWithSpares().elect("a", "ac", SPARES);
     client.pool.onFailure(client.spareAt("b"), "reset", DialFailure.TRANSIENT, client.now);
