@@ -124,8 +124,12 @@ void ClientConnections::OnPause() {
 }
 
 void ClientConnections::MakeRoom() {
+  constexpr std::chrono::seconds kNewSpareAge{2};
   while (!spares_.empty() && *open_sockets_ + spares_.size() >= limits_.displacing_from()) {
-    Displace(*spares_.begin());
+    const auto [oldest, since] = *spares_.begin();
+    const bool is_new = std::chrono::steady_clock::now() < since + kNewSpareAge;
+    if (is_new && spares_.size() <= limits_.sockets_max() - limits_.displacing_from()) break;
+    Displace(oldest);
   }
 }
 
@@ -185,7 +189,8 @@ void ClientConnections::OnConnectionFrame(FrameConnection& connection, const Fra
     provisional_.erase(id);
   }
   node_->OnClientFrame(ConnectionId(id), frame);
-  if (is_hello && node_->IsSpareClient(ConnectionId(id)) && spares_.insert(id).second) {
+  if (is_hello && node_->IsSpareClient(ConnectionId(id)) &&
+      spares_.emplace(id, std::chrono::steady_clock::now()).second) {
     provisional_.erase(id);
     --*open_sockets_;
   }

@@ -10,19 +10,22 @@
 // provisional connections.
 //
 // A *spare* (server/node/clients/client_links.h) is not among the open sockets that the limits count.
-// Its first request admits it like a new connection. When sockets run out, spares give way first.
+// Its first request admits it like a new connection. When sockets run out, spares give way first,
+// except a few new ones: a holder that reconnects is also a spare between its hello and its attach.
 //
 // Threading: loop only.
 #ifndef LOCKD_SERVER_NET_CLIENT_CONNECTIONS_H_
 #define LOCKD_SERVER_NET_CLIENT_CONNECTIONS_H_
 
 #include <boost/asio/ip/tcp.hpp>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
 #include "protocol/limits.h"
@@ -111,8 +114,8 @@ class ClientConnections final : public FrameConnectionHandler {
   uint64_t next_id_ = 1;
   absl::flat_hash_map<uint64_t, std::shared_ptr<FrameConnection>> connections_;
   absl::btree_set<uint64_t> provisional_;
-  absl::btree_set<uint64_t> spares_;
-  size_t closes_to_end_hold_ = 0;  // see OnPause
+  absl::btree_map<uint64_t, std::chrono::steady_clock::time_point> spares_;  // since when
+  size_t closes_to_end_hold_ = 0;                                            // see OnPause
   // Sockets open in all, lingering ones included.
   std::shared_ptr<size_t> open_sockets_ = std::make_shared<size_t>(0);
 };

@@ -2,6 +2,7 @@
 import contextlib
 import os
 import socket
+import time
 import unittest
 from typing import Any
 
@@ -87,6 +88,21 @@ class WithTls(unittest.TestCase):
         for _ in range(100):
             self.dial(0)
         self.assertIsNotNone(self.call(0, wire.ATTACH, holder))
+
+    def test_idle_connections_do_not_displace_a_holder_between_its_hello_and_its_attach(self) -> None:
+        def attaches() -> bool:
+            with contextlib.suppress(OSError), contextlib.closing(RawConnection(self.dial(0), self.tls, features=features)) as link:
+                for _ in range(3):
+                    self.dial(0)
+                time.sleep(0.2)  # a round trip
+                return not isinstance(link.call(wire.ATTACH, holder), pb.Error)
+            return False
+
+        self.start(1)
+        holder, features = self.attach_request(0, b"raw"), wire.FEATURE_POLL | wire.FEATURE_SPARE
+        for _ in range(100):
+            self.dial(0)
+        self.assertTrue(any(attaches() for _ in range(5)))  # A loaded machine can delay the attach by seconds.
 
     def test_an_operator_is_served_by_full_nodes(self) -> None:
         self.start(3)

@@ -8,15 +8,16 @@ from lockd.core import wire
 
 
 class RawConnection:
-    """Sends the hello of a simple client. Methods raise OSError if the node closes the connection."""
+    """Sends the hello of a simple client by default. Methods raise OSError if the node closes the connection."""
 
-    def __init__(self, connected: socket.socket, tls: ssl.SSLContext | None = None, access_token: bytes = b"") -> None:
+    def __init__(self, connected: socket.socket, tls: ssl.SSLContext | None = None, access_token: bytes = b"",
+                 features: int = wire.FEATURE_SIMPLE | wire.FEATURE_DENIALS) -> None:
         self._socket = tls.wrap_socket(connected, server_hostname="127.0.0.1") if tls else connected
         self._decoder = wire.Decoder()
         self._request_id = 0
         try:
             self.call(wire.HELLO, pb.ClientHello(magic=wire.MAGIC, version_min=1, version_max=1, token=access_token,
-                                                 features=wire.FEATURE_SIMPLE | wire.FEATURE_DENIALS))
+                                                 features=features))
         except BaseException:
             self.close()
             raise
