@@ -71,7 +71,7 @@ func (s *sparePlan) surplus() (surplus []*link) {
 		case !isDial && !l.offers(featureSpare):
 			surplus = append(surplus, l)
 		case s.book.isLeaders(nil, l.node) || (isDial && l.address == s.book.leader):
-		case !s.needs(l.node) || (isDial && !s.book.mayHaveSpare(l.address)):
+		case !s.needs(l.node) || !s.book.mayHaveSpare(l.address):
 			surplus = append(surplus, l)
 		case l.isOutdated:
 		case isDial:

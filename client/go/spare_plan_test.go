@@ -268,5 +268,6 @@ func TestSparesDoNotHideALeaderThatAdvertisesTheBalancer(t *testing.T) {
 		s.breakLink()
 		s.run(30 * second)
 		s.expectTaken("a b c")
+		s.expectOpen("c") // A spare would use up a place at the balancer.
 	})
 }

@@ -320,7 +320,14 @@ bool ConnectionPool::IsWantedAsSpare(LocalTime now, const Address& address) cons
 
 // A single endpoint is probably a balancer, through which a client cannot choose a node.
 bool ConnectionPool::MayHaveSpare(const Address& address) const {
-  return address.is_own || (address.is_endpoint && options_.endpoints.size() > 1);
+  return (address.is_own && (used_.is_spare || address.is_endpoint)) ||
+         (address.is_endpoint && options_.endpoints.size() > 1);
+}
+
+// A parked connection counts towards its node's limit, so only the endpoints get one.
+bool ConnectionPool::ParksAt(absl::string_view name) {
+  const Address* const address = FindAddress(name);
+  return options_.has_standbys && address != nullptr && address->is_endpoint;
 }
 
 // If the node in use does not count spares apart, the others are probably as old.
@@ -339,7 +346,7 @@ void ConnectionPool::CloseSurplus() {
       if (has_answered && !each.hello.is_spare) return true;
       if (IsLeaders(has_answered ? "" : each.address, each.hello.node)) return false;
       const Address* const address = FindAddress(each.address);
-      if (!has_answered && (address == nullptr || !MayHaveSpare(*address))) return true;
+      if (address == nullptr || !MayHaveSpare(*address)) return true;
       if (!NeedsSpare(each.hello.node) || budget_ == 0) return true;
       return !each.is_outdated && ++kept > budget_;
     });

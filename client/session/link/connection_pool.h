@@ -164,6 +164,7 @@ class ConnectionPool {
   [[nodiscard]] bool IsWantedInSearch(LocalTime now, const Address& address) const;
   [[nodiscard]] bool IsWantedAsSpare(LocalTime now, const Address& address) const;
   [[nodiscard]] bool MayHaveSpare(const Address& address) const;
+  [[nodiscard]] bool ParksAt(absl::string_view name);
   [[nodiscard]] bool NeedsSpare(NodeId node) const;
   [[nodiscard]] bool IsLeaders(absl::string_view address, NodeId node) const;
   [[nodiscard]] bool HasMajority(LocalTime now) const;

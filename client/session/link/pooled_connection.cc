@@ -89,7 +89,7 @@ std::string ConnectionPool::OnConnected(LocalTime now, LinkId link, const LinkId
         std::max(kStepMs * kNanosPerMilli, address->is_own ? leader_patience_ns_ : 0);
     address->dial_at = std::max(address->dial_at, dial->since + pause_ns + 3 * round_trip_ns_);
   }
-  dial->is_parking = options_.has_standbys && !is_searching();
+  dial->is_parking = ParksAt(dial->address) && !is_searching();
   return dial->is_parking ? RequestEncoder::StandbyHello(cluster_id_) : HelloOf(*dial);
 }
 
@@ -211,7 +211,7 @@ std::optional<ConnectionPool::Found> ConnectionPool::OnHello(LocalTime now, Conn
   if (!is_declined && (said.is_spare || (said.offers_poll && is_searching()))) {
     Keep(now, connection);
   } else {
-    const bool is_refused = is_declined || (!options_.has_standbys && !said.is_repeated);
+    const bool is_refused = is_declined || (!ParksAt(connection.address) && !said.is_repeated);
     Fail(now, connection, {}, Permanence::kTransient, is_refused);
   }
   if (is_searching() && names_other) OnLeaderNamed(now, leader);

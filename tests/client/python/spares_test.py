@@ -233,6 +233,7 @@ class SparesTest(CoreTestCase):
         self.break_links("a")
         self.run_for(30)
         self.assertEqual(self.attached(), ["b", "c"])
+        self.assertEqual(self.open_hosts(), "c", "a spare would use up a place at the balancer")
 
 
 class SpareBudgetTest(unittest.TestCase):

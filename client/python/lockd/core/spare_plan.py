@@ -49,7 +49,7 @@ class SparePlan:
                 surplus.append(link)
             elif self._book.is_leaders(None if link.hello else link.address, link.node):
                 continue
-            elif not self._needs(link.node) or not (link.hello or self._book.may_have_spare(link.address)):
+            elif not self._needs(link.node) or not self._book.may_have_spare(link.address):
                 surplus.append(link)
             elif not link.is_outdated:
                 kept.append(link)

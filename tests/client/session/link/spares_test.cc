@@ -283,6 +283,7 @@ TEST(PoolSpares, DoNotHideALeaderThatAdvertisesTheBalancer) {
   world.pool.OnMembers(world.now, members, members.back());
   world.faulty = {{"balancer-a", {Does::kRelay, 1, 2}}};
   EXPECT_FALSE(world.Pass(3'000));
+  EXPECT_THAT(world.OpenAddresses(), IsEmpty());  // A spare would use up a place at the balancer.
   world.faulty = {{"balancer-a", {Does::kLead, 1, 3}}};
   EXPECT_TRUE(world.Pass(5'000));
 }
@@ -338,8 +339,22 @@ TEST(PoolStandbys, ThatASearchHasWokenAtAnOlderNodeAreParkedAgainSoon) {
   for (const auto& [link, dial] : world.open) EXPECT_TRUE(dial.is_parked);
 }
 
+TEST(PoolStandbys, AreParkedOnlyAtEndpoints) {
+  for (const bool counts_spares : {false, true}) {
+    Spares world({.endpoints = {"a", "b"}, .has_standbys = true, .counts_spares = counts_spares});
+    world.Pass(60'000);
+    EXPECT_TRUE(world.open.at(world.LinkTo("b")).is_parked);
+    EXPECT_EQ(world.CountOf("c"), counts_spares ? 1 : 0);
+    EXPECT_TRUE(!counts_spares || !world.open.at(world.LinkTo("c")).is_parked);
+  }
+}
+
 TEST(PoolStandbys, AreClosedAtANodeThatCannotPark) {
-  Spares world({.endpoints = {"a", "b"}, .has_standbys = true});
+  Spares world({.endpoints = {"a", "b", "c"}, .has_standbys = true});
+  world.Pass(5);
+  world.dialled.clear();
+  world.Let("c", Does::kRefuse);
+  world.Pass(2);
   world.faulty = {{"c", {Does::kAccept}}};
   while (world.LinkTo("c").is_zero()) world.Pass(1);
   world.Pass(5);

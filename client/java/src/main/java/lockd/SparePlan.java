@@ -73,7 +73,7 @@ final class SparePlan {
         surplus.add(link);
       } else if (book.isLeaders(hasAnswered ? null : link.address, link.node)) {
         continue;
-      } else if (!needs(link.node) || !(hasAnswered || book.mayHaveSpare(link.address))) {
+      } else if (!needs(link.node) || !book.mayHaveSpare(link.address)) {
         surplus.add(link);
       } else if (!link.isOutdated) {
         (hasAnswered ? kept : dials).add(link);

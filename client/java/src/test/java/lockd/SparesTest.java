@@ -262,6 +262,7 @@ public class SparesTest {
     client.breakLink();
     client.run(30_000);
     assertEquals(List.of("b", "c"), client.taken);
+    assertEquals("a spare would use up a place at the balancer", "c", client.openHosts());
   }
 
   // ---- The budget
