@@ -5,10 +5,10 @@ import {Agent} from "node:https";
 import {resolve} from "node:path";
 import {createSecureContext} from "node:tls";
 import {getSystemErrorMap, isDeepStrictEqual} from "node:util";
-import {failure, refusePasswords, send, stopwatch, withoutPassword} from "./lockd.mjs";
+import {failure, refusePasswords, send, stopwatch, withoutPassword} from "./core/index.mjs";
 import {check} from "./request.mjs";
 
-/** @import {Cluster, Send} from "./lockd.mjs" */
+/** @import {Cluster, Send} from "./core/cluster.mjs" */
 /** @import {ClientOptions} from "./types.js" */
 /** @typedef {{contents: (string | undefined)[], agent?: Agent, token?: string, refusals: Map<string, () => number>}} Version */
 

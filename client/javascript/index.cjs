@@ -51,49 +51,24 @@ var import_node_os2 = require("node:os");
 var import_node_util4 = require("node:util");
 
 // connection.mjs
-var import_node_crypto2 = require("node:crypto");
+var import_node_crypto3 = require("node:crypto");
 var import_node_fs = require("node:fs");
 var import_node_https2 = require("node:https");
 var import_node_path = require("node:path");
 var import_node_tls = require("node:tls");
 var import_node_util3 = require("node:util");
 
-// lockd.mjs
+// core/call.mjs
 var import_node_crypto = require("node:crypto");
-var import_node_dns = __toESM(require("node:dns"), 1);
 var import_node_events = require("node:events");
-var import_node_http = __toESM(require("node:http"), 1);
-var import_node_https = __toESM(require("node:https"), 1);
-var import_node_os = __toESM(require("node:os"), 1);
-var import_consumers = require("node:stream/consumers");
+var import_promises4 = require("node:timers/promises");
+
+// core/addresses.mjs
+var import_node_dns = __toESM(require("node:dns"), 1);
 var import_promises = require("node:timers/promises");
-var import_node_url = require("node:url");
-var import_node_util = require("node:util");
-var USABLE = 0.9;
-var REACHED = 0.6;
-var CONFIRM_MS = 1e4;
-var RETRY_MS = 500;
-var CONNECT_MS = 100;
-var LOOKUP_MS = 150;
-var REFRESH_MS = 3e4;
-var WAITERS_MAX = 32;
-var BATCH = 8;
-var UNDO_MS = 1e3;
-var ARRIVAL_MS = 1e3;
-var PROBE_MS = 250;
-var FOLLOW_MS = 6e4;
-var RELEASE_MS = 1e4;
-var BACKGROUND_MS = 3e3;
-var FETCH_EVERY = 5;
-var OUTAGE_MS = 6e5;
-var OPTIONAL = ["confirm_within_ms", "poll_ms"];
-var failure = (code, message, cause) => Object.assign(new Error(message, { cause }), { code });
-var outage = (problem, cause) => failure("unavailable", `no lockd node replied in time${problem ? `: ${problem}` : ""}`, cause);
-var withoutPassword = (endpoint) => String(endpoint).replace(/^(https?:\/\/)[^/?#\\]*@/, "$1");
-function refusePasswords(endpoints) {
-  const hasPassword = endpoints.some((url) => url.includes("@") && !(URL.canParse(url) && /^https?:\/\/[^/@]+\//.test(url)));
-  if (hasPassword) throw failure("invalid", "an endpoint cannot contain a user name or password; use a certificate or an access token");
-}
+
+// core/clock.mjs
+var import_node_os = __toESM(require("node:os"), 1);
 var uptimeTickMs = 1e3;
 function uptime() {
   if (process.platform !== "linux") return Date.now();
@@ -107,6 +82,18 @@ function stopwatch(steady = performance.now(), wall = Date.now(), start = uptime
     return Math.max(performance.now() - steady, coarse - uptimeTickMs, Math.min(Date.now() - wall, coarse + uptimeTickMs));
   };
 }
+
+// core/errors.mjs
+var failure = (code, message, cause) => Object.assign(new Error(message, { cause }), { code });
+var outage = (problem, cause) => failure("unavailable", `no lockd node replied in time${problem ? `: ${problem}` : ""}`, cause);
+var withoutPassword = (endpoint) => String(endpoint).replace(/^(https?:\/\/)[^/?#\\]*@/, "$1");
+function refusePasswords(endpoints) {
+  const hasPassword = endpoints.some((url) => url.includes("@") && !(URL.canParse(url) && /^https?:\/\/[^/@]+\//.test(url)));
+  if (hasPassword) throw failure("invalid", "an endpoint cannot contain a user name or password; use a certificate or an access token");
+}
+
+// core/addresses.mjs
+var LOOKUP_MS = 150;
 var hosts = /* @__PURE__ */ new Map();
 async function lookUp(name) {
   const host = hosts.get(name) ?? { addresses: [], age: stopwatch() };
@@ -132,6 +119,53 @@ function nameIn(url) {
   const hostname2 = URL.canParse(url) ? new URL(url).hostname : "";
   return /^[\d.]*$|^\[/.test(hostname2) ? void 0 : hostname2;
 }
+
+// core/identity.mjs
+var import_promises2 = require("node:timers/promises");
+var PROBE_MS = 250;
+var FOLLOW_MS = 6e4;
+function probe(cluster) {
+  const done = new AbortController(), elapsed = stopwatch(), limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
+  let timer;
+  return cluster.probe ??= Promise.all(cluster.endpoints.map(async (endpoint) => {
+    const reply = await call({ ...cluster, endpoints: [endpoint], triesOnce: true }, "openapi.json", void 0, limit, done.signal).catch((error) => error?.attempts ? {} : void 0);
+    if (reply) timer ??= setTimeout(() => done.abort(), Math.max(PROBE_MS, elapsed()));
+    return reply;
+  })).finally(() => {
+    clearTimeout(timer);
+    cluster.probe = void 0;
+  });
+}
+async function identify(cluster, cancel, seen) {
+  if (cluster.endpoints.length === 1 || cluster.id || cluster.last !== void 0 && !seen) return;
+  cancel?.throwIfAborted();
+  const asked = probe(cluster);
+  if (cancel) await Promise.race([asked, (0, import_promises2.setTimeout)(CONFIRM_MS, null, { signal: AbortSignal.any([cancel]), ref: false }).catch(() => {
+  })]);
+  cancel?.throwIfAborted();
+  const replies = await asked, [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
+  if (other) {
+    const members = replies.flatMap((reply, node) => reply?.cluster ? `${withoutPassword(cluster.endpoints[node])} is in cluster ${reply.cluster}` : []);
+    throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; give endpoints of one cluster only`);
+  }
+  cluster.id ??= id;
+  const first = replies.findIndex((reply) => reply && reply.cluster === id);
+  if (first >= 0) cluster.last ??= first;
+}
+async function follow(cluster, id, isPending) {
+  const isOverdue = (cluster.astray ??= stopwatch())() > FOLLOW_MS;
+  const mayMove = () => !cluster.holds && (isOverdue || !isPending) && cluster.id !== id;
+  const ids = mayMove() ? (await probe(cluster)).flatMap((reply) => reply?.cluster ?? []) : [];
+  if (!mayMove() || ids.some((each) => each !== id) || !isOverdue && 2 * ids.length <= cluster.endpoints.length) return;
+  Object.assign(cluster, { id, astray: void 0 }).onFollow?.(id);
+}
+
+// core/transport.mjs
+var import_node_http = __toESM(require("node:http"), 1);
+var import_node_https = __toESM(require("node:https"), 1);
+var import_consumers = require("node:stream/consumers");
+var import_promises3 = require("node:timers/promises");
+var import_node_url = require("node:url");
 var toResponse = (status, content, { "lockd-time": time = "", "lockd-cluster": id = "" } = {}) => new Response(content || null, { status, headers: { "Lockd-Time": time, "Lockd-Cluster": id } });
 async function dispatch(url, init, address) {
   const { dispatcher, method, headers, body, signal } = (
@@ -183,9 +217,17 @@ async function send(url, init, round, agent) {
     init.onCopy?.();
     return sendDirectly(url, init);
   };
-  const second = (0, import_promises.setTimeout)(LOOKUP_MS, name, { signal: init.signal }).then(lookUp).then(({ isStale }) => isStale ? sendCopy() : first).then((response) => response.ok ? response : first);
+  const second = (0, import_promises3.setTimeout)(LOOKUP_MS, name, { signal: init.signal }).then(lookUp).then(({ isStale }) => isStale ? sendCopy() : first).then((response) => response.ok ? response : first);
   return Promise.any([first, second]).catch(() => first);
 }
+
+// core/call.mjs
+var REACHED = 0.6;
+var CONFIRM_MS = 1e4;
+var RETRY_MS = 500;
+var CONNECT_MS = 100;
+var REFRESH_MS = 3e4;
+var ARRIVAL_MS = 1e3;
 function uncached(given, round) {
   const headers = new Headers(given);
   headers.set("Content-Type", "application/json");
@@ -218,7 +260,7 @@ async function call(cluster, path, body, limit, stop) {
   }
   const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
   const isRenewal = path === "leases/renew", mayOverlap = !body || isRenewal;
-  const wait = (attempt, ms) => Promise.race([attempt, (0, import_promises.setTimeout)(Math.max(0, Math.min(ms, limit - elapsed())), null, { signal, ref }).catch(() => {
+  const wait = (attempt, ms) => Promise.race([attempt, (0, import_promises4.setTimeout)(Math.max(0, Math.min(ms, limit - elapsed())), null, { signal, ref }).catch(() => {
   })]);
   let reached;
   let reply, lastError, problem = "", attempts = 0, unsent = 0, copies = 0;
@@ -275,7 +317,7 @@ async function call(cluster, path, body, limit, stop) {
       lastError = error;
       if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
       if (!signal.aborted) cluster.problem = problem = describe(endpoint, error);
-      return cluster.triesOnce ? done.abort() : (0, import_promises.setTimeout)(100, void 0, { ref });
+      return cluster.triesOnce ? done.abort() : (0, import_promises4.setTimeout)(100, void 0, { ref });
     }).finally(() => open.delete(own) && own.abort());
     if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
     const usual = number === 1 ? 2 * Math.min(cluster.renewal_ms ?? 0, RETRY_MS) : elapsed() / 4;
@@ -295,129 +337,31 @@ var isAnswered = async (cluster, limit, stop) => !await meetsOutage(call(cluster
 async function findNode(cluster, limit, stop) {
   if (cluster.endpoints.length > 1) await isAnswered(cluster, limit, stop);
 }
-function probe(cluster) {
-  const done = new AbortController(), elapsed = stopwatch(), limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
-  let timer;
-  return cluster.probe ??= Promise.all(cluster.endpoints.map(async (endpoint) => {
-    const reply = await call({ ...cluster, endpoints: [endpoint], triesOnce: true }, "openapi.json", void 0, limit, done.signal).catch((error) => error?.attempts ? {} : void 0);
-    if (reply) timer ??= setTimeout(() => done.abort(), Math.max(PROBE_MS, elapsed()));
-    return reply;
-  })).finally(() => {
-    clearTimeout(timer);
-    cluster.probe = void 0;
-  });
-}
-async function identify(cluster, cancel, seen) {
-  if (cluster.endpoints.length === 1 || cluster.id || cluster.last !== void 0 && !seen) return;
-  cancel?.throwIfAborted();
-  const asked = probe(cluster);
-  if (cancel) await Promise.race([asked, (0, import_promises.setTimeout)(CONFIRM_MS, null, { signal: AbortSignal.any([cancel]), ref: false }).catch(() => {
-  })]);
-  cancel?.throwIfAborted();
-  const replies = await asked, [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
-  if (other) {
-    const members = replies.flatMap((reply, node) => reply?.cluster ? `${withoutPassword(cluster.endpoints[node])} is in cluster ${reply.cluster}` : []);
-    throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; give endpoints of one cluster only`);
-  }
-  cluster.id ??= id;
-  const first = replies.findIndex((reply) => reply && reply.cluster === id);
-  if (first >= 0) cluster.last ??= first;
-}
-async function follow(cluster, id, isPending) {
-  const isOverdue = (cluster.astray ??= stopwatch())() > FOLLOW_MS;
-  const mayMove = () => !cluster.holds && (isOverdue || !isPending) && cluster.id !== id;
-  const ids = mayMove() ? (await probe(cluster)).flatMap((reply) => reply?.cluster ?? []) : [];
-  if (!mayMove() || ids.some((each) => each !== id) || !isOverdue && 2 * ids.length <= cluster.endpoints.length) return;
-  Object.assign(cluster, { id, astray: void 0 }).onFollow?.(id);
-}
-var nextCycle = import_promises.setImmediate;
-var paced = 0;
-var lastBatch = Promise.resolve();
-function pace() {
-  if (++paced % BATCH === 0) lastBatch = lastBatch.then(() => nextCycle());
-  return lastBatch;
-}
-async function awaitGrant(cluster, body, limit, cancel) {
-  for (let isQueued = false; ; ) {
-    await pace();
-    try {
-      const reply = await call(cluster, "leases", body, limit(), cancel);
-      if (!reply.waiting) return reply;
-      isQueued = true;
-    } catch (error) {
-      if (isQueued && error?.code === "limit") {
-        if (body.wait_ms === 0) throw failure(error.code, error.message);
-        await (0, import_promises.setTimeout)(Math.min(cluster.ttl_ms, CONFIRM_MS) / 10, null, { signal: cancel }).catch(() => {
-        });
-        continue;
-      }
-      const refused = error?.code === "invalid" && OPTIONAL.find((key) => key in body && error.message.includes(key));
-      if (!refused) throw error;
-      delete body[refused];
-    }
-  }
-}
-async function inTurn(cluster, { locks, name, mode, permits, of, wait_ms }, cancel, request) {
-  if (!wait_ms) return request();
-  const key = JSON.stringify([cluster.endpoints, locks, name, mode, permits, of]), queues = cluster.queues ??= /* @__PURE__ */ new Map();
-  const turn = new AbortController(), queue = queues.get(key) ?? /* @__PURE__ */ new Set();
-  queues.set(key, queue.add(turn));
-  try {
-    if (queue.size > WAITERS_MAX) {
-      const signal = AbortSignal.any([turn.signal, cancel ?? turn.signal]);
-      await (0, import_promises.setTimeout)(Math.min(wait_ms < 0 ? Infinity : wait_ms, 2 ** 31 - 1), null, { signal }).catch(() => {
-      });
-    }
-    return await request();
-  } finally {
-    queue.delete(turn);
-    if (queue.size === 0) queues.delete(key);
-    let place = 0;
-    for (const next of queue) {
-      if (++place > WAITERS_MAX) break;
-      next.abort("it is its turn");
-    }
-  }
-}
-async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
-  const { ttl_ms, timeout_ms = ttl_ms } = cluster, window = Math.min(ttl_ms, CONFIRM_MS);
-  const left = () => wait_ms === -1 ? -1 : Math.max(0, Math.ceil(wait_ms - waited()));
-  const limit = () => wait_ms === -1 ? Infinity : wait_ms + timeout_ms - waited();
-  if (window < ttl_ms) request.confirm_within_ms ??= window;
-  if (wait_ms !== 0) request.poll_ms ??= Math.ceil(window / 5);
-  await identify(cluster, cancel);
-  for (; ; ) {
-    cancel?.throwIfAborted();
-    const body = { ...request, ttl_ms, secret: (0, import_node_crypto.randomUUID)(), get wait_ms() {
-      return left();
-    } };
-    let grant;
-    try {
-      grant = await awaitGrant(cluster, body, limit, cancel);
-      await identify(cluster, cancel, grant.cluster);
-      if (grant.cluster && grant.cluster !== cluster.id) throw failure("lost", "the grant came from another cluster");
-      const isFresh = !("confirm_within_ms" in body) && grant.ttl_ms >= ttl_ms && grant.age() < ttl_ms / 4;
-      if (isFresh && !cancel?.aborted) return grant;
-      const renewal = await call(cluster, "leases/renew", { lease: grant.lease }, limit(), cancel);
-      if (renewal.age() < USABLE * renewal.ttl_ms) return { ...grant, ...renewal };
-      throw failure("lost", "the lease ended before its confirmation arrived");
-    } catch (error) {
-      const undone = (grant || sent.has(body) && error?.attempts !== 1) && undo(cluster, body, grant).catch(() => {
-      });
-      if (undone && error?.code !== "unavailable") await Promise.race([undone, (0, import_promises.setTimeout)(UNDO_MS, null, { ref: false })]);
-      const isHoldTooShort = grant && Number(request.max_hold_ms || Infinity) < window;
-      if (error?.code !== "lost" || isHoldTooShort || cancel?.aborted) throw error;
-      await undone;
-    }
-  }
-}
+
+// core/guards.mjs
+var import_node_util = require("node:util");
+
+// core/lease.mjs
+var import_promises8 = require("node:timers/promises");
+
+// core/acquire.mjs
+var import_node_crypto2 = require("node:crypto");
+var import_promises6 = require("node:timers/promises");
+var import_promises7 = require("node:timers/promises");
+
+// core/release.mjs
+var import_promises5 = require("node:timers/promises");
+var RELEASE_MS = 1e4;
+var BACKGROUND_MS = 3e3;
+var FETCH_EVERY = 5;
+var OUTAGE_MS = 6e5;
 var probes = /* @__PURE__ */ new WeakMap();
 function persist(cluster, total, attempt) {
   const elapsed = stopwatch(), first = attempt(cluster, Math.min(total, cluster.ttl_ms, RELEASE_MS));
   (async () => {
     for (let result = first; await meetsOutage(result); ) {
       const now = performance.now(), tick = Math.floor(now / BACKGROUND_MS) + 1;
-      await (0, import_promises.setTimeout)(tick * BACKGROUND_MS - now, null, { ref: false });
+      await (0, import_promises5.setTimeout)(tick * BACKGROUND_MS - now, null, { ref: false });
       if (elapsed() >= total) return;
       const isDirect = tick % FETCH_EVERY !== 0, init = { ...cluster.init, isDirect };
       if (isDirect && init.dispatcher) continue;
@@ -447,6 +391,96 @@ async function undo(cluster, body, grant) {
     });
   });
 }
+
+// core/acquire.mjs
+var USABLE = 0.9;
+var WAITERS_MAX = 32;
+var BATCH = 8;
+var UNDO_MS = 1e3;
+var OPTIONAL = ["confirm_within_ms", "poll_ms"];
+var nextCycle = import_promises6.setImmediate;
+var paced = 0;
+var lastBatch = Promise.resolve();
+function pace() {
+  if (++paced % BATCH === 0) lastBatch = lastBatch.then(() => nextCycle());
+  return lastBatch;
+}
+async function awaitGrant(cluster, body, limit, cancel) {
+  for (let isQueued = false; ; ) {
+    await pace();
+    try {
+      const reply = await call(cluster, "leases", body, limit(), cancel);
+      if (!reply.waiting) return reply;
+      isQueued = true;
+    } catch (error) {
+      if (isQueued && error?.code === "limit") {
+        if (body.wait_ms === 0) throw failure(error.code, error.message);
+        await (0, import_promises7.setTimeout)(Math.min(cluster.ttl_ms, CONFIRM_MS) / 10, null, { signal: cancel }).catch(() => {
+        });
+        continue;
+      }
+      const refused = error?.code === "invalid" && OPTIONAL.find((key) => key in body && error.message.includes(key));
+      if (!refused) throw error;
+      delete body[refused];
+    }
+  }
+}
+async function inTurn(cluster, { locks, name, mode, permits, of, wait_ms }, cancel, request) {
+  if (!wait_ms) return request();
+  const key = JSON.stringify([cluster.endpoints, locks, name, mode, permits, of]), queues = cluster.queues ??= /* @__PURE__ */ new Map();
+  const turn = new AbortController(), queue = queues.get(key) ?? /* @__PURE__ */ new Set();
+  queues.set(key, queue.add(turn));
+  try {
+    if (queue.size > WAITERS_MAX) {
+      const signal = AbortSignal.any([turn.signal, cancel ?? turn.signal]);
+      await (0, import_promises7.setTimeout)(Math.min(wait_ms < 0 ? Infinity : wait_ms, 2 ** 31 - 1), null, { signal }).catch(() => {
+      });
+    }
+    return await request();
+  } finally {
+    queue.delete(turn);
+    if (queue.size === 0) queues.delete(key);
+    let place = 0;
+    for (const next of queue) {
+      if (++place > WAITERS_MAX) break;
+      next.abort("it is its turn");
+    }
+  }
+}
+async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
+  const { ttl_ms, timeout_ms = ttl_ms } = cluster, window = Math.min(ttl_ms, CONFIRM_MS);
+  const left = () => wait_ms === -1 ? -1 : Math.max(0, Math.ceil(wait_ms - waited()));
+  const limit = () => wait_ms === -1 ? Infinity : wait_ms + timeout_ms - waited();
+  if (window < ttl_ms) request.confirm_within_ms ??= window;
+  if (wait_ms !== 0) request.poll_ms ??= Math.ceil(window / 5);
+  await identify(cluster, cancel);
+  for (; ; ) {
+    cancel?.throwIfAborted();
+    const body = { ...request, ttl_ms, secret: (0, import_node_crypto2.randomUUID)(), get wait_ms() {
+      return left();
+    } };
+    let grant;
+    try {
+      grant = await awaitGrant(cluster, body, limit, cancel);
+      await identify(cluster, cancel, grant.cluster);
+      if (grant.cluster && grant.cluster !== cluster.id) throw failure("lost", "the grant came from another cluster");
+      const isFresh = !("confirm_within_ms" in body) && grant.ttl_ms >= ttl_ms && grant.age() < ttl_ms / 4;
+      if (isFresh && !cancel?.aborted) return grant;
+      const renewal = await call(cluster, "leases/renew", { lease: grant.lease }, limit(), cancel);
+      if (renewal.age() < USABLE * renewal.ttl_ms) return { ...grant, ...renewal };
+      throw failure("lost", "the lease ended before its confirmation arrived");
+    } catch (error) {
+      const undone = (grant || sent.has(body) && error?.attempts !== 1) && undo(cluster, body, grant).catch(() => {
+      });
+      if (undone && error?.code !== "unavailable") await Promise.race([undone, (0, import_promises7.setTimeout)(UNDO_MS, null, { ref: false })]);
+      const isHoldTooShort = grant && Number(request.max_hold_ms || Infinity) < window;
+      if (error?.code !== "lost" || isHoldTooShort || cancel?.aborted) throw error;
+      await undone;
+    }
+  }
+}
+
+// core/lease.mjs
 async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased, isUnused } = {}) {
   const { wait_ms = 0 } = request, waited = stopwatch(), ended = new AbortController();
   refusePasswords(cluster.endpoints.map(cluster.send || /** @type {Extras} */
@@ -469,7 +503,7 @@ async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased
   };
   (async () => {
     for (; ; ) {
-      await (0, import_promises.setTimeout)(Math.max(0, Math.min(cluster.ttl_ms / 4 - grant.age(), left() + 2)), null, { signal: ended.signal });
+      await (0, import_promises8.setTimeout)(Math.max(0, Math.min(cluster.ttl_ms / 4 - grant.age(), left() + 2)), null, { signal: ended.signal });
       if (!held()) return;
       const warning = setTimeout(() => held() && onJeopardy?.(), left() / 2);
       const renewal = await call(cluster, "leases/renew", { lease }, left(), ended.signal).finally(() => clearTimeout(warning));
@@ -483,7 +517,7 @@ async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased
     ended.abort(failure("lost", "the lock was lost", "it was released"));
     const use = isUnused?.() ? "unused" : isComplete || ended.signal.reason.cause?.code === "lost" ? void 0 : "lost";
     if (use === "lost" && grant.ttl_ms < cluster.ttl_ms) {
-      (0, import_promises.setTimeout)(Math.min((1 - USABLE) * grant.ttl_ms + Number(request.max_hold_ms) / 50 + CONFIRM_MS, cluster.ttl_ms), null, { ref: false }).then(() => giveBack(cluster, request, grant, use)).catch(() => {
+      (0, import_promises8.setTimeout)(Math.min((1 - USABLE) * grant.ttl_ms + Number(request.max_hold_ms) / 50 + CONFIRM_MS, cluster.ttl_ms), null, { ref: false }).then(() => giveBack(cluster, request, grant, use)).catch(() => {
       });
       throw ended.signal.reason;
     }
@@ -499,6 +533,8 @@ async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased
   };
   return { token: grant.token, fenceFloor: grant.fence_floor, previous: grant.previous, signal: ended.signal, held, release };
 }
+
+// core/guards.mjs
 async function finish(result) {
   const value = await result, promises = (
     /** @type {unknown[]} */
@@ -612,7 +648,7 @@ function checkSecretPath(option, path) {
 }
 function isForServers(der) {
   try {
-    return new import_node_crypto2.X509Certificate(der).keyUsage?.some((usage) => SERVER_USAGES.includes(usage)) ?? true;
+    return new import_node_crypto3.X509Certificate(der).keyUsage?.some((usage) => SERVER_USAGES.includes(usage)) ?? true;
   } catch {
     return false;
   }
@@ -631,7 +667,7 @@ function checkPem(ca, cert, key = "") {
   if (!cert) return;
   check(key.includes("PRIVATE KEY-----"), "there is no private key in the PEM format");
   check(!/BEGIN ENCRYPTED|4,ENCRYPTED/.test(key), "the key needs a passphrase; decrypt it with openssl pkey, or use the option tls");
-  check(new import_node_crypto2.X509Certificate(cert).checkPrivateKey((0, import_node_crypto2.createPrivateKey)(key)), "there is a mismatch between the key and the certificate");
+  check(new import_node_crypto3.X509Certificate(cert).checkPrivateKey((0, import_node_crypto3.createPrivateKey)(key)), "there is a mismatch between the key and the certificate");
 }
 var Credentials = class {
   #paths;
@@ -735,7 +771,7 @@ function connection(given, log) {
 }
 
 // once.mjs
-var import_promises2 = require("node:timers/promises");
+var import_promises9 = require("node:timers/promises");
 var KEEP_PERIODS = 3;
 var KEEP_MS_MAX = 31 * 24 * 3600 * 1e3;
 var EARLY_MS_MAX = 500;
@@ -800,7 +836,7 @@ async function once(client, name, job, options, warnOfKey) {
   const { everyMs, period, keepMs, waitMs, ...holdOptions } = options, elapsed = stopwatch();
   const { key, keep, age } = periodOf({ everyMs, period, keepMs }, Date.now()), marker = `${name}/done/${key}`;
   warnOfKey(key);
-  if (age < 0) await (0, import_promises2.setTimeout)(1 - age);
+  if (age < 0) await (0, import_promises9.setTimeout)(1 - age);
   let hasStarted = false;
   const runUnlessDone = async (lock) => {
     unusedLocks.add(lock);
@@ -849,7 +885,7 @@ function surelyConflict(a, b) {
 var isHolding = ({ state }) => state === "held" || state === "revoked";
 var toHolder = ({ owner_id, value, token, mode, permits, of, timestamp }) => ({ owner: unescapeText(owner_id), value: unescapeText(value ?? ""), token, mode, permits: permits ?? 0, of: of ?? 0, since: new Date(timestamp) });
 var Client = class {
-  /** @type {import("./lockd.mjs").Cluster & {timeout_ms: number}} */
+  /** @type {import("./core/cluster.mjs").Cluster & {timeout_ms: number}} */
   #cluster;
   #owner;
   #log;

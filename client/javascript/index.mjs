@@ -1,9 +1,9 @@
-// The npm package: adds the clients' rules, elections and scheduled jobs to lockd.mjs. types.d.ts documents the API.
+// The npm package: adds the clients' rules, elections and scheduled jobs to core/. types.d.ts documents the API.
 import {AsyncLocalStorage} from "node:async_hooks";
 import {hostname} from "node:os";
 import {types} from "node:util";
 import {connection} from "./connection.mjs";
-import {call, failure, finish, guard, hold, identify} from "./lockd.mjs";
+import {call, failure, finish, guard, hold, identify} from "./core/index.mjs";
 import {keyWarner, once, unusedLocks} from "./once.mjs";
 import {HOLD_OPTIONS, check, checkOptions, checkUnicode, escapeName, refuseGenerator, toRequest, unescapeText} from "./request.mjs";
 
@@ -34,7 +34,7 @@ const toHolder = ({owner_id, value, token, mode, permits, of, timestamp}) =>
 
 /** @implements {api.Client} */
 export class Client {
-  /** @type {import("./lockd.mjs").Cluster & {timeout_ms: number}} */
+  /** @type {import("./core/cluster.mjs").Cluster & {timeout_ms: number}} */
   #cluster;
   #owner;
   #log;

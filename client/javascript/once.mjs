@@ -1,6 +1,6 @@
 // Runs a job once for each period. docs/reference/jobs.md describes the protocol, which all clients share.
 import {setTimeout as sleep} from "node:timers/promises";
-import {failure, finish, stopwatch} from "./lockd.mjs";
+import {failure, finish, stopwatch} from "./core/index.mjs";
 import {HOLD_OPTIONS, check, checkOptions, refuseGenerator} from "./request.mjs";
 
 /** @import {Client, Lock, LockOptions, OnceOptions} from "./types.js" */

@@ -1,6 +1,6 @@
 // Checks the arguments of the package, and translates them for the HTTP API.
 import {inspect, types} from "node:util";
-import {failure} from "./lockd.mjs";
+import {failure} from "./core/index.mjs";
 
 /** @import {Claim, LockOptions, Names} from "./types.js" */
 

@@ -174,8 +174,9 @@ class Package(SharedClusterTest):
         [tarball] = PROJECT.glob("*.tgz")
         with tarfile.open(tarball) as archive:
             names = {name.removeprefix("package/") for name in archive.getnames()}
+        core = {f"core/{path.name}" for path in (ROOT / "client/javascript/core").glob("*.mjs")}
         self.assertEqual(names, {"LICENSE", "README.md", "package.json", "types.d.ts", "index.cjs", "index.mjs",
-                                 "connection.mjs", "lockd.mjs", "once.mjs", "request.mjs"})
+                                 "connection.mjs", "lockd.mjs", "once.mjs", "request.mjs", *core})
         version = json.loads(self.node("-p", 'JSON.stringify(require("lockd-client/package.json").version)'))
         self.assertIn(f"project(lockd VERSION {version}", (ROOT / "CMakeLists.txt").read_text())
         readme = (PROJECT / "node_modules/lockd-client/README.md").read_text().replace("127.0.0.1:7423", self.cluster.apis[0])

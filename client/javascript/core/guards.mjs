@@ -1,0 +1,42 @@
+// Runs code under a lock.
+import {types} from "node:util";
+import {hold} from "./lease.mjs";
+
+/** @import {Cluster, Hold, Lock, LockRequest} from "./cluster.mjs" */
+
+/**
+ * Awaits the result of guarded code. If that is an array, the promises in it are part of the work.
+ * @type {<T>(result: T) => Promise<Awaited<T>>}
+ */
+export async function finish(result) {
+  const value = await result, promises = /** @type {unknown[]} */ ([]);
+  // This runs no code of a subclass. `filter` would call its constructor.
+  if (Array.isArray(value)) Array.prototype.forEach.call(value, (each) => types.isPromise(each) && promises.push(each));
+  if (promises.length > 0) await Promise.allSettled(promises).then(() => Promise.all(promises));
+  return value;
+}
+
+/**
+ * Runs `work`, and then releases the lock. An error of `work` takes precedence over a loss.
+ * @type {<T>(lock: Hold, work: () => T) => Promise<Awaited<T>>}
+ */
+export async function guard(lock, work) {
+  let value;
+  try {
+    value = await finish(work());
+  } catch (error) {
+    await lock.release().catch(() => {});
+    throw error;
+  }
+  await lock.release();
+  return value;
+}
+
+/**
+ * Runs `work` under a lock, and returns its result. If the lock was lost meanwhile, throws the code "lost".
+ * @type {<T>(cluster: Cluster, request: LockRequest, work: (lock: Lock) => T, cancel?: AbortSignal) => Promise<T>}
+ */
+export async function withLock(cluster, request, work, cancel) {
+  const lock = await hold(cluster, request, cancel);
+  return guard(lock, () => work({token: lock.token, signal: lock.signal, held: lock.held}));
+}
