@@ -65,12 +65,10 @@ export class Recorder {
     const request = {node, path, body: JSON.parse(init.body ?? "null"), now: this.time.now};
     const behaviour = this.#script(request) || {};
     this.note(`${node} <- ${init.method} ${path} ${this.#describe(init)}`.trim());
-    try {
-      await this.#delay(init, behaviour);
-    } catch (error) {
-      this.note(`${node} is hung up on`);
-      throw error;
-    }
+    const noteHangUp = () => this.note(`${node} is hung up on`);
+    init.signal.addEventListener("abort", noteHangUp);
+    await this.#delay(init, behaviour);
+    init.signal.removeEventListener("abort", noteHangUp);
     if (behaviour.error) {
       this.note(`${node} -> ${behaviour.error}`);
       throw new TypeError("fetch failed", {cause: {code: behaviour.error}});

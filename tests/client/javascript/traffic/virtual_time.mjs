@@ -60,7 +60,7 @@ export class VirtualTime {
 
   /** @type {(run: () => void, ms: number, ref: boolean) => Timer} */
   #add(run, ms, ref) {
-    const timer = {due: this.now + Math.max(1, Math.ceil(ms)), run, ref};
+    const timer = {due: this.now + (ms >= 1 ? Math.ceil(ms) : 1), run, ref};
     this.#timers.add(timer);
     return timer;
   }
