@@ -8,7 +8,8 @@ import {getSystemErrorMap, isDeepStrictEqual} from "node:util";
 import {failure, refusePasswords, send, stopwatch, withoutPassword} from "./core/index.mjs";
 import {check} from "./request.mjs";
 
-/** @import {Cluster, Send} from "./core/cluster.mjs" */
+/** @import {Cluster} from "./core/cluster.mjs" */
+/** @import {Send} from "./core/transport.mjs" */
 /** @import {ClientOptions} from "./types.js" */
 /** @typedef {{contents: (string | undefined)[], agent?: Agent, token?: string, refusals: Map<string, () => number>}} Version */
 

@@ -59,16 +59,15 @@ var import_node_tls = require("node:tls");
 var import_node_util3 = require("node:util");
 
 // core/call.mjs
-var import_node_crypto = require("node:crypto");
 var import_node_events = require("node:events");
-var import_promises4 = require("node:timers/promises");
+var import_promises3 = require("node:timers/promises");
 
 // core/addresses.mjs
 var import_node_dns = __toESM(require("node:dns"), 1);
-var import_promises = require("node:timers/promises");
 
 // core/clock.mjs
 var import_node_os = __toESM(require("node:os"), 1);
+var import_promises = require("node:timers/promises");
 var uptimeTickMs = 1e3;
 function uptime() {
   if (process.platform !== "linux") return Date.now();
@@ -82,160 +81,239 @@ function stopwatch(steady = performance.now(), wall = Date.now(), start = uptime
     return Math.max(performance.now() - steady, coarse - uptimeTickMs, Math.min(Date.now() - wall, coarse + uptimeTickMs));
   };
 }
+var pause = (ms, options) => (0, import_promises.setTimeout)(Math.max(0, ms), null, options).catch(() => {
+});
 
 // core/errors.mjs
 var failure = (code, message, cause) => Object.assign(new Error(message, { cause }), { code });
 var outage = (problem, cause) => failure("unavailable", `no lockd node replied in time${problem ? `: ${problem}` : ""}`, cause);
+var meetsOutage = (result) => result.then(() => false, (error) => error?.code === "unavailable");
 var withoutPassword = (endpoint) => String(endpoint).replace(/^(https?:\/\/)[^/?#\\]*@/, "$1");
 function refusePasswords(endpoints) {
   const hasPassword = endpoints.some((url) => url.includes("@") && !(URL.canParse(url) && /^https?:\/\/[^/@]+\//.test(url)));
   if (hasPassword) throw failure("invalid", "an endpoint cannot contain a user name or password; use a certificate or an access token");
 }
+function describeFailure(endpoint, error) {
+  const { message, code } = error.cause ?? error;
+  const shown = withoutPassword(endpoint);
+  const host = shown.split("/")[2];
+  return `${shown}: ${String(message || code || error.message).replace(` ${host}`, "")}`;
+}
 
 // core/addresses.mjs
 var LOOKUP_MS = 150;
+var REFRESH_MS = 3e4;
 var hosts = /* @__PURE__ */ new Map();
+var knownAddresses = (name) => hosts.get(name)?.addresses ?? [];
+function nameIn(url) {
+  const hostname2 = URL.canParse(url) ? new URL(url).hostname : "";
+  return /^[\d.]*$|^\[/.test(hostname2) ? void 0 : hostname2;
+}
+async function askResolver(name, host) {
+  const options = (
+    /** @type {const} */
+    { all: true, hints: process.platform === "win32" ? 0 : import_node_dns.default.ADDRCONFIG }
+  );
+  host.age = stopwatch();
+  try {
+    host.addresses = await new Promise((resolve2, reject) => {
+      import_node_dns.default.lookup(name, options, (error, addresses) => error ? reject(error) : resolve2(addresses));
+    });
+    host.error = void 0;
+  } catch (error) {
+    host.error = error;
+  }
+  host.pending = void 0;
+}
 async function lookUp(name) {
   const host = hosts.get(name) ?? { addresses: [], age: stopwatch() };
   hosts.set(name, host);
-  host.pending ??= new Promise((resolve2) => {
-    host.age = stopwatch();
-    import_node_dns.default.lookup(name, { all: true, hints: process.platform === "win32" ? 0 : import_node_dns.default.ADDRCONFIG }, (error, addresses) => {
-      resolve2(Object.assign(host, { error, addresses: error ? host.addresses : addresses }));
-    });
-  }).catch((error) => host.error = error).finally(() => host.pending = void 0);
+  host.pending ??= askResolver(name, host);
   if (host.addresses.length === 0) await host.pending;
-  else await Promise.race([host.pending, (0, import_promises.setTimeout)(Math.max(0, LOOKUP_MS - host.age()), null, { ref: false })]);
+  else await Promise.race([host.pending, pause(LOOKUP_MS - host.age(), { ref: false })]);
   return { ...host, isStale: host.addresses.length > 0 && Boolean(host.pending ?? host.error) };
 }
-function lookup(name, { all, family }, done) {
+function lookUpForSocket(name, { all, family }, done) {
   lookUp(name).then(({ addresses, error }) => {
     const usable = addresses.filter((each) => !family || each.family === family);
     if (usable.length === 0) done(error ?? failure("ENOTFOUND", `${name} has no IPv${family} address`));
     else done(null, all ? usable : usable[0].address, usable[0].family);
   });
 }
-function nameIn(url) {
-  const hostname2 = URL.canParse(url) ? new URL(url).hostname : "";
-  return /^[\d.]*$|^\[/.test(hostname2) ? void 0 : hostname2;
+function refreshAddresses(endpoints) {
+  for (const name of endpoints.map(nameIn)) {
+    if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
+  }
 }
 
+// core/arrival.mjs
+var ARRIVAL_MS = 1e3;
+var ArrivalMargin = class {
+  #slowness = 0;
+  // how long a refused attempt has shown the way to a node to be, with a reserve
+  /** @type {(timeout: number, left: number) => number} `left` is the rest of the call's time. Infinity means no deadline. */
+  next(timeout, left) {
+    const usual = Math.min(Math.max(timeout, ARRIVAL_MS), left);
+    return Math.max(usual, this.#slowness);
+  }
+  /**
+   * Handles the status 408. A reply without the nodes' time cannot correct our clock, so later attempts get no deadline.
+   * Returns true if the retry needs no pause, because the clock has just been corrected. Fake timers would not end a pause.
+   * @type {(refused: {margin: number, age: number, hasNodeTime: boolean}) => boolean}
+   */
+  widen({ margin, age, hasNodeTime }) {
+    const isFirst = this.#slowness === 0;
+    this.#slowness = hasNodeTime ? 2 * Math.max(margin, age) : Infinity;
+    return isFirst && hasNodeTime;
+  }
+};
+function notAfter(now, margin, skewMs = 0) {
+  return margin < Infinity ? String(Math.ceil(now + skewMs + margin)) : void 0;
+}
+
+// core/attempt.mjs
+var import_node_crypto = require("node:crypto");
+
+// core/schedule.mjs
+var CONFIRM_MS = 1e4;
+var FAILURE_PAUSE_MS = 100;
+var OVERLAP_MS = 500;
+var CONNECT_MS = 100;
+var REACHED = 0.6;
+function chooseEndpoint(count, first, number) {
+  return { index: (first + number - 1) % count, round: Math.ceil(number / count) };
+}
+function attemptTimeout(ttlMs, pollMs) {
+  return pollMs ? 2 * pollMs : Math.min(ttlMs / 5, 0.4 * CONFIRM_MS);
+}
+function nextAttemptDelay({ triesOnce, renewal_ms = 0, unanswered = 0 }, { mayOverlap, timeout, number, elapsed }) {
+  if (triesOnce) return Infinity;
+  if (!mayOverlap) return timeout;
+  const usual = number === 1 ? 2 * Math.min(renewal_ms, OVERLAP_MS) : elapsed / 4;
+  return Math.min(timeout, Math.max(OVERLAP_MS, usual, unanswered * CONNECT_MS));
+}
+var delayAfterHandshake = (timeout, handshakeAge) => REACHED * timeout - handshakeAge;
+
 // core/identity.mjs
-var import_promises2 = require("node:timers/promises");
+var PROBE_PATH = "openapi.json";
 var PROBE_MS = 250;
 var FOLLOW_MS = 6e4;
-function probe(cluster) {
-  const done = new AbortController(), elapsed = stopwatch(), limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
+var isMajority = (count, total) => 2 * count > total;
+var expectedCluster = (cluster, path, body) => body?.lease || path === PROBE_PATH ? void 0 : cluster.id;
+function noteCluster(cluster, id) {
+  if (cluster.endpoints.length === 1) cluster.id ??= id;
+  if (id === cluster.id) cluster.astray = void 0;
+}
+function commonCluster(endpoints, replies, seen) {
+  const [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
+  if (!other) return id;
+  const members = replies.flatMap((reply, index) => reply?.cluster ? `${withoutPassword(endpoints[index])} is in cluster ${reply.cluster}` : []);
+  throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; give endpoints of one cluster only`);
+}
+function mayLeaveCluster({ holds, mayBeQueued, astrayMs }) {
+  return !holds && (!mayBeQueued || astrayMs > FOLLOW_MS);
+}
+function isReplacement(id, replies, astrayMs) {
+  const named = replies.flatMap((reply) => reply?.cluster ?? []);
+  if (named.some((each) => each !== id)) return false;
+  return isMajority(named.length, replies.length) || astrayMs > FOLLOW_MS;
+}
+async function askAllEndpoints(cluster) {
+  const done = new AbortController();
+  const elapsed = stopwatch();
+  const limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
   let timer;
-  return cluster.probe ??= Promise.all(cluster.endpoints.map(async (endpoint) => {
-    const reply = await call({ ...cluster, endpoints: [endpoint], triesOnce: true }, "openapi.json", void 0, limit, done.signal).catch((error) => error?.attempts ? {} : void 0);
+  const replies = await Promise.all(cluster.endpoints.map(async (endpoint) => {
+    const reply = await call({ ...cluster, endpoints: [endpoint], triesOnce: true }, PROBE_PATH, void 0, limit, done.signal).catch((error) => error?.attempts ? {} : void 0);
     if (reply) timer ??= setTimeout(() => done.abort(), Math.max(PROBE_MS, elapsed()));
     return reply;
-  })).finally(() => {
-    clearTimeout(timer);
+  }));
+  clearTimeout(timer);
+  return replies;
+}
+function probeEndpoints(cluster) {
+  cluster.probe ??= askAllEndpoints(cluster).finally(() => {
     cluster.probe = void 0;
   });
+  return cluster.probe;
 }
 async function identify(cluster, cancel, seen) {
   if (cluster.endpoints.length === 1 || cluster.id || cluster.last !== void 0 && !seen) return;
   cancel?.throwIfAborted();
-  const asked = probe(cluster);
-  if (cancel) await Promise.race([asked, (0, import_promises2.setTimeout)(CONFIRM_MS, null, { signal: AbortSignal.any([cancel]), ref: false }).catch(() => {
-  })]);
+  const probe = probeEndpoints(cluster);
+  if (cancel) await Promise.race([probe, pause(CONFIRM_MS, { signal: AbortSignal.any([cancel]), ref: false })]);
   cancel?.throwIfAborted();
-  const replies = await asked, [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
-  if (other) {
-    const members = replies.flatMap((reply, node) => reply?.cluster ? `${withoutPassword(cluster.endpoints[node])} is in cluster ${reply.cluster}` : []);
-    throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; give endpoints of one cluster only`);
-  }
+  const replies = await probe;
+  const id = commonCluster(cluster.endpoints, replies, seen);
   cluster.id ??= id;
   const first = replies.findIndex((reply) => reply && reply.cluster === id);
   if (first >= 0) cluster.last ??= first;
 }
-async function follow(cluster, id, isPending) {
-  const isOverdue = (cluster.astray ??= stopwatch())() > FOLLOW_MS;
-  const mayMove = () => !cluster.holds && (isOverdue || !isPending) && cluster.id !== id;
-  const ids = mayMove() ? (await probe(cluster)).flatMap((reply) => reply?.cluster ?? []) : [];
-  if (!mayMove() || ids.some((each) => each !== id) || !isOverdue && 2 * ids.length <= cluster.endpoints.length) return;
-  Object.assign(cluster, { id, astray: void 0 }).onFollow?.(id);
+async function follow(cluster, id, mayBeQueued) {
+  cluster.astray ??= stopwatch();
+  const astrayMs = cluster.astray();
+  const mayMove = () => cluster.id !== id && mayLeaveCluster({ holds: cluster.holds, mayBeQueued, astrayMs });
+  if (!mayMove()) return;
+  const replies = await probeEndpoints(cluster);
+  if (!mayMove() || !isReplacement(id, replies, astrayMs)) return;
+  cluster.id = id;
+  cluster.astray = void 0;
+  cluster.onFollow?.(id);
 }
 
-// core/transport.mjs
-var import_node_http = __toESM(require("node:http"), 1);
-var import_node_https = __toESM(require("node:https"), 1);
-var import_consumers = require("node:stream/consumers");
-var import_promises3 = require("node:timers/promises");
-var import_node_url = require("node:url");
-var toResponse = (status, content, { "lockd-time": time = "", "lockd-cluster": id = "" } = {}) => new Response(content || null, { status, headers: { "Lockd-Time": time, "Lockd-Cluster": id } });
-async function dispatch(url, init, address) {
-  const { dispatcher, method, headers, body, signal } = (
-    /** @type {any} */
-    init
-  );
-  if (!dispatcher?.request) return fetch(url, init);
-  const target = new URL(url), all = { ...Object.fromEntries(headers), ...address && { host: target.host } };
-  if (address) target.hostname = address.includes(":") ? `[${address}]` : address;
-  const request = { origin: target.origin, path: target.pathname + target.search, method, headers: all, body, signal };
-  const response = await dispatcher.request(request), status = response.statusCode, content = await response.body.text();
-  return status >= 300 && status < 400 ? fetch(url, init) : toResponse(status, content, response.headers);
-}
-async function sendDirectly(url, init, address, agent) {
-  const { dispatcher, method, headers, body, signal } = (
-    /** @type {any} */
-    init
-  ), { protocol, host, hostname: hostname2 } = new URL(url);
-  if (dispatcher) return dispatch(url, init, address ?? hosts.get(hostname2)?.addresses[0].address);
-  const { auth } = (0, import_node_url.urlToHttpOptions)(new URL(init.endpoint ?? url));
-  const pending = new AbortController(), abort = () => pending.abort();
-  signal.throwIfAborted();
-  signal.addEventListener("abort", abort);
-  const options = { ...address && { hostname: address }, method, headers: { ...Object.fromEntries(headers), host }, lookup, auth };
-  const response = await new Promise((resolve2, reject) => {
-    const request = (protocol === "https:" ? import_node_https.default : import_node_http.default).request(url, { ...options, signal: pending.signal, agent: agent ?? false }, resolve2);
-    if (agent) request.on("socket", (socket) => request.reusedSocket || init.onDial?.(socket));
-    else if (init.isDirect) request.on("socket", (socket) => socket.unref());
-    request.on("error", reject).end(body);
-  });
-  const status = response.statusCode, content = await (0, import_consumers.text)(response);
-  signal.removeEventListener("abort", abort);
-  if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname2}`);
-  return toResponse(status, content, response.headers);
-}
-async function send(url, init, round, agent) {
-  if (init.isDirect && !agent) return sendDirectly(url, init);
-  const name = nameIn(url), sendByName = () => agent ? sendDirectly(url, init, void 0, agent) : dispatch(url, init);
-  if (!name || !hosts.get(name)?.addresses.length) return sendByName();
-  if (round % 2 === 0) {
-    const { addresses: all, isStale } = await lookUp(name), addresses = all.filter(({ family }) => family === all[0].family);
-    const mayChoose = agent || !init.dispatcher || isStale;
-    if (mayChoose && addresses.length > 1) return sendDirectly(url, init, addresses[round / 2 % addresses.length].address, agent);
-    return isStale ? sendDirectly(url, init, void 0, agent) : sendByName();
+// core/attempt.mjs
+var Attempt = class {
+  age = stopwatch();
+  // A lease counts from the moment at which its request was sent.
+  controller = new AbortController();
+  // In Node.js 18, `fetch` warns if a hundred requests have shared a signal.
+  /** Resolves when the response has been handled, or the pause after a failure is over. */
+  ended = Promise.resolve();
+  /**
+   * @param {Cluster} cluster
+   * @param {{path: string, body: any, first: number, number: number, margin: number}} plan see `chooseEndpoint` and `ArrivalMargin`
+   */
+  constructor(cluster, { path, body, first, number, margin }) {
+    const { index, round } = chooseEndpoint(cluster.endpoints.length, first, number);
+    this.number = number;
+    this.margin = margin;
+    this.index = index;
+    this.round = round;
+    this.endpoint = cluster.endpoints[index];
+    this.url = `${withoutPassword(this.endpoint)}/v1/${path}`;
+    this.expectedId = expectedCluster(cluster, path, body);
+    const deadline = path === "leases" ? notAfter(Date.now(), margin, cluster.skew_ms) : void 0;
+    this.init = {
+      ...cluster.init,
+      method: body ? "POST" : "GET",
+      headers: requestHeaders(cluster.init?.headers, deadline, this.expectedId),
+      // A framework may give `fetch` a cache, whose reply would renew nothing. Depending on the route, Next.js obeys
+      // "no-store", ignores it or throws. So even rounds rely on the unique header Lockd-Attempt alone.
+      cache: round % 2 === 0 ? void 0 : (
+        /** @type {const} */
+        "no-store"
+      ),
+      body: JSON.stringify(body),
+      signal: this.controller.signal,
+      endpoint: this.endpoint
+    };
   }
-  const first = sendByName();
-  if (agent || !/\/leases\/(renew|release)$/.test(url)) return first;
-  const sendCopy = () => {
-    init.onCopy?.();
-    return sendDirectly(url, init);
-  };
-  const second = (0, import_promises3.setTimeout)(LOOKUP_MS, name, { signal: init.signal }).then(lookUp).then(({ isStale }) => isStale ? sendCopy() : first).then((response) => response.ok ? response : first);
-  return Promise.any([first, second]).catch(() => first);
-}
-
-// core/call.mjs
-var REACHED = 0.6;
-var CONFIRM_MS = 1e4;
-var RETRY_MS = 500;
-var CONNECT_MS = 100;
-var REFRESH_MS = 3e4;
-var ARRIVAL_MS = 1e3;
-function uncached(given, round) {
+};
+function requestHeaders(given, deadline, clusterId) {
   const headers = new Headers(given);
   headers.set("Content-Type", "application/json");
   headers.set("Accept-Encoding", "identity");
   headers.set("Cache-Control", "no-cache, no-store");
   headers.set("Lockd-Attempt", (0, import_node_crypto.randomUUID)());
-  return { headers, cache: round % 2 === 0 ? void 0 : "no-store" };
+  if (deadline) headers.set("Lockd-Not-After", deadline);
+  if (clusterId) headers.set("Lockd-Cluster", clusterId);
+  return headers;
 }
+function isTemporary(status, hasLease) {
+  if (status >= 500 || status === 408) return true;
+  return hasLease && [404, 421, 429].includes(status);
+}
+var isUnsent = (error) => ["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code);
 function messageIn(content) {
   try {
     return String(JSON.parse(content).message ?? content);
@@ -243,148 +321,346 @@ function messageIn(content) {
     return content.replace(/\s+/g, " ").trim();
   }
 }
-function describe(endpoint, error) {
-  const { message, code } = error.cause ?? error, shown = withoutPassword(endpoint);
-  return `${shown}: ${String(message || code || error.message).replace(` ${shown.split("/")[2]}`, "")}`;
+async function readReply(response, hasLease) {
+  const { status } = response;
+  if (isTemporary(status, hasLease)) throw new Error(messageIn(await response.text()) || `status ${status}`);
+  return response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
 }
-var sent = /* @__PURE__ */ new WeakSet();
-async function call(cluster, path, body, limit, stop) {
-  const elapsed = stopwatch(), done = new AbortController(), open = /* @__PURE__ */ new Set(), dialling = /* @__PURE__ */ new Set(), foreign = /* @__PURE__ */ new Set();
-  const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
-  (0, import_node_events.setMaxListeners)(1e3, signal);
-  const init = { ...cluster.init, method: body ? "POST" : "GET" };
-  const ref = !/** @type {Extras} */
-  init.isDirect;
-  for (const name of cluster.endpoints.map(nameIn)) {
-    if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
-  }
-  const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
-  const isRenewal = path === "leases/renew", mayOverlap = !body || isRenewal;
-  const wait = (attempt, ms) => Promise.race([attempt, (0, import_promises4.setTimeout)(Math.max(0, Math.min(ms, limit - elapsed())), null, { signal, ref }).catch(() => {
-  })]);
-  let reached;
-  let reply, lastError, problem = "", attempts = 0, unsent = 0, copies = 0;
-  const onCopy = () => copies++;
-  const isPending = () => Boolean(body?.wait_ms) && (sent.has(body) || attempts > unsent);
-  let slowness = 0;
-  for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
-    const number = ++attempts, age = stopwatch();
-    const endpoint = cluster.endpoints[node % cluster.endpoints.length], url = `${withoutPassword(endpoint)}/v1/${path}`;
-    const own = new AbortController();
-    open.add(own);
-    const onDial = (socket) => mayOverlap && dialling.add(own) && socket.once("secureConnect", () => {
-      dialling.delete(own);
-      if (!reached) for (const other of dialling) other.abort();
-      reached = { attempt, age: stopwatch() };
+
+// core/handshakes.mjs
+var Handshakes = class {
+  /** @type {{attempt: Attempt, age: () => number} | undefined} the last one that has completed */
+  last;
+  /** @type {Set<Attempt>} */
+  #dialling = /* @__PURE__ */ new Set();
+  /** @type {(attempt: Attempt, socket: import("node:events").EventEmitter) => void} */
+  monitor(attempt, socket) {
+    this.#dialling.add(attempt);
+    socket.once("secureConnect", () => {
+      this.#dialling.delete(attempt);
+      if (!this.last) {
+        for (const other of this.#dialling) other.controller.abort();
+      }
+      this.last = { attempt, age: stopwatch() };
     });
-    const round = Math.ceil(number / cluster.endpoints.length);
-    const request = { ...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, endpoint, onDial, onCopy };
-    const margin = Math.max(Math.min(Math.max(patience, ARRIVAL_MS), limit - elapsed()), slowness);
-    if (path === "leases" && margin < Infinity) request.headers.set("Lockd-Not-After", `${Math.ceil(Date.now() + (cluster.skew_ms ?? 0) + margin)}`);
-    const expected = body?.lease || path === "openapi.json" ? void 0 : cluster.id;
-    if (expected) request.headers.set("Lockd-Cluster", expected);
-    const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
-      const { status, ok } = response, time = Number(response.headers?.get("Lockd-Time"));
-      const id = response.headers?.get("Lockd-Cluster") || void 0;
-      if (cluster.endpoints.length === 1) cluster.id ??= id;
-      if (id === cluster.id) cluster.astray = void 0;
-      if (id && expected && id !== expected) {
-        unsent++;
-        await follow(cluster, id, isPending());
-      }
-      if (body?.lease && id && cluster.id && id !== cluster.id && 2 * foreign.add(endpoint).size <= new Set(cluster.endpoints).size) {
-        throw new Error("the node belongs to another cluster");
-      }
-      if (time) cluster.skew_ms = time - Date.now();
-      if (status === 408) {
-        const isFirst = !slowness;
-        slowness = time ? 2 * Math.max(margin, age()) : Infinity;
-        if (isFirst && time) return;
-      }
-      const isTemporary = status >= 500 || status === 408 || body?.lease && [404, 421, 429].includes(status);
-      if (isTemporary) throw new Error(messageIn(await response.text()) || `status ${status}`);
-      const json = await response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
-      if (status === 202 && number < attempts) return;
-      reply ??= { ...json, ok, age, cluster: id };
-      cluster.heard = age;
-      cluster.last = node;
-      cluster.problem = void 0;
-      cluster.unanswered = 0;
-      if (isRenewal) cluster.renewal_ms = age();
-      done.abort();
-    }).catch((error) => {
-      if (own.signal.aborted) return;
-      lastError = error;
-      if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
-      if (!signal.aborted) cluster.problem = problem = describe(endpoint, error);
-      return cluster.triesOnce ? done.abort() : (0, import_promises4.setTimeout)(100, void 0, { ref });
-    }).finally(() => open.delete(own) && own.abort());
-    if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
-    const usual = number === 1 ? 2 * Math.min(cluster.renewal_ms ?? 0, RETRY_MS) : elapsed() / 4;
-    const overlap = mayOverlap ? Math.max(RETRY_MS, usual, Number(cluster.unanswered) * CONNECT_MS) : Infinity;
-    await wait(attempt, cluster.triesOnce ? limit : Math.min(patience, overlap));
-    if (reached) await wait(reached.attempt, REACHED * patience - reached.age());
   }
-  done.abort();
-  for (const own of open) own.abort();
-  if (body && attempts > unsent) sent.add(body);
-  if (!reply) throw stop?.reason ?? outage(problem, lastError);
-  if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), { attempts: attempts + copies - unsent });
-  return reply;
+};
+
+// core/transport.mjs
+var import_node_http = __toESM(require("node:http"), 1);
+var import_node_https = __toESM(require("node:https"), 1);
+var import_consumers = require("node:stream/consumers");
+var import_promises2 = require("node:timers/promises");
+var import_node_url = require("node:url");
+function toResponse(status, content, { "lockd-time": time = "", "lockd-cluster": id = "" } = {}) {
+  return new Response(content || null, { status, headers: { "Lockd-Time": time, "Lockd-Cluster": id } });
 }
-var meetsOutage = (result) => result.then(() => false, (error) => error?.code === "unavailable");
-var isAnswered = async (cluster, limit, stop) => !await meetsOutage(call(cluster, "openapi.json", void 0, limit, stop));
-async function findNode(cluster, limit, stop) {
-  if (cluster.endpoints.length > 1) await isAnswered(cluster, limit, stop);
+async function dispatch(url, init, address) {
+  const { dispatcher, method, body, signal } = init;
+  if (!dispatcher?.request) return fetch(url, init);
+  const target = new URL(url);
+  const headers = Object.fromEntries(init.headers);
+  if (address) {
+    headers.host = target.host;
+    target.hostname = address.includes(":") ? `[${address}]` : address;
+  }
+  const response = await dispatcher.request({ origin: target.origin, path: target.pathname + target.search, method, headers, body, signal });
+  const status = response.statusCode;
+  const content = await response.body.text();
+  return status >= 300 && status < 400 ? fetch(url, init) : toResponse(status, content, response.headers);
 }
+async function sendDirectly(url, init, agent, address) {
+  const { protocol, host, hostname: hostname2 } = new URL(url);
+  if (init.dispatcher) return dispatch(url, init, address ?? knownAddresses(hostname2)[0]?.address);
+  const { auth } = (0, import_node_url.urlToHttpOptions)(new URL(init.endpoint ?? url));
+  const untilReply = new AbortController();
+  const abort = () => untilReply.abort();
+  init.signal.throwIfAborted();
+  init.signal.addEventListener("abort", abort);
+  const headers = { ...Object.fromEntries(init.headers), host };
+  const options = { method: init.method, headers, auth, lookup: lookUpForSocket, signal: untilReply.signal, agent: agent ?? false };
+  if (address) options.hostname = address;
+  const response = await new Promise((resolve2, reject) => {
+    const request = (protocol === "https:" ? import_node_https.default : import_node_http.default).request(url, options, resolve2);
+    request.on("socket", (socket) => {
+      if (agent && !request.reusedSocket) init.onDial?.(socket);
+      if (!agent && init.isDirect) socket.unref();
+    });
+    request.on("error", reject);
+    request.end(init.body);
+  });
+  const status = response.statusCode;
+  const content = await (0, import_consumers.text)(response);
+  init.signal.removeEventListener("abort", abort);
+  if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname2}`);
+  return toResponse(status, content, response.headers);
+}
+function sendWithCopy(url, init, name) {
+  const first = dispatch(url, init);
+  const sendCopy = async () => {
+    await (0, import_promises2.setTimeout)(LOOKUP_MS, null, { signal: init.signal });
+    const { isStale } = await lookUp(name);
+    if (!isStale) return first;
+    init.onCopy?.();
+    const response = await sendDirectly(url, init);
+    return response.ok ? response : first;
+  };
+  return Promise.any([first, sendCopy()]).catch(() => first);
+}
+async function send(url, init, round, agent) {
+  if (init.isDirect && !agent) return sendDirectly(url, init);
+  const name = nameIn(url);
+  const sendByName = () => agent ? sendDirectly(url, init, agent) : dispatch(url, init);
+  if (!name || knownAddresses(name).length === 0) return sendByName();
+  if (round % 2 !== 0) {
+    const needsCopy = !agent && /\/leases\/(renew|release)$/.test(url);
+    return needsCopy ? sendWithCopy(url, init, name) : sendByName();
+  }
+  const { addresses: all, isStale } = await lookUp(name);
+  const addresses = all.filter(({ family }) => family === all[0].family);
+  const mayChoose = agent || !init.dispatcher || isStale;
+  if (mayChoose && addresses.length > 1) return sendDirectly(url, init, agent, addresses[round / 2 % addresses.length].address);
+  return isStale ? sendDirectly(url, init, agent) : sendByName();
+}
+
+// core/call.mjs
+var sentBodies = /* @__PURE__ */ new WeakSet();
+async function call(cluster, path, body, limit, stop) {
+  return new Call(cluster, { path, body, limit, stop }).run();
+}
+var Call = class {
+  #cluster;
+  #request;
+  #signal;
+  // aborts when the call is done or stopped
+  #ref;
+  // whether the call's timers keep the process alive
+  #done = new AbortController();
+  #elapsed = stopwatch();
+  #arrival = new ArrivalMargin();
+  #handshakes = new Handshakes();
+  /** @type {Set<Attempt>} A slow attempt stays open, because hanging up would withdraw a wait. */
+  #open = /* @__PURE__ */ new Set();
+  /** @type {Set<string>} the endpoints at which another cluster has replied to a request for a lease */
+  #foreign = /* @__PURE__ */ new Set();
+  /** The attempts, those of them that the cluster has surely not seen, and the transport's extra copies. */
+  #count = { attempts: 0, unsent: 0, copies: 0 };
+  /** @type {{reply?: any, problem?: string, error?: unknown}} the first final reply, and the last failure */
+  #outcome = {};
+  /**
+   * @param {Cluster} cluster
+   * @param {{path: string, body: any, limit: number, stop?: AbortSignal}} request
+   */
+  constructor(cluster, request) {
+    this.#cluster = cluster;
+    this.#request = request;
+    this.#signal = AbortSignal.any([this.#done.signal, request.stop ?? this.#done.signal]);
+    (0, import_node_events.setMaxListeners)(1e3, this.#signal);
+    this.#ref = !/** @type {Extras | undefined} */
+    cluster.init?.isDirect;
+  }
+  async run() {
+    const cluster = this.#cluster;
+    const { path, body } = this.#request;
+    const mayOverlap = !body || path === "leases/renew";
+    const timeout = attemptTimeout(cluster.ttl_ms, body?.poll_ms);
+    const first = cluster.last ?? 0;
+    refreshAddresses(cluster.endpoints);
+    while (!this.#signal.aborted && this.#left() > 0) {
+      const number = ++this.#count.attempts;
+      const attempt = new Attempt(cluster, { path, body, first, number, margin: this.#arrival.next(timeout, this.#left()) });
+      attempt.ended = this.#perform(attempt, mayOverlap);
+      if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
+      await this.#waitFor(attempt, nextAttemptDelay(cluster, { mayOverlap, timeout, number, elapsed: this.#elapsed() }));
+      const handshake = this.#handshakes.last;
+      if (handshake) await this.#waitFor(handshake.attempt, delayAfterHandshake(timeout, handshake.age()));
+    }
+    return this.#conclude();
+  }
+  #left() {
+    return this.#request.limit - this.#elapsed();
+  }
+  /** @type {(attempt: Attempt, ms: number) => Promise<unknown>} */
+  #waitFor(attempt, ms) {
+    return Promise.race([attempt.ended, pause(Math.min(ms, this.#left()), { signal: this.#signal, ref: this.#ref })]);
+  }
+  /** @type {(attempt: Attempt, mayOverlap: boolean) => Promise<void>} */
+  async #perform(attempt, mayOverlap) {
+    const init = { ...attempt.init, onCopy: () => this.#count.copies++ };
+    if (mayOverlap) init.onDial = (socket) => this.#handshakes.monitor(attempt, socket);
+    this.#open.add(attempt);
+    try {
+      const response = await (this.#cluster.send ?? send)(attempt.url, init, attempt.round);
+      await this.#onResponse(attempt, response);
+    } catch (error) {
+      if (!attempt.controller.signal.aborted) await this.#onFailure(attempt, error);
+    } finally {
+      this.#open.delete(attempt);
+      attempt.controller.abort();
+    }
+  }
+  /** @type {(attempt: Attempt, response: Response) => Promise<void>} Throws if the attempt has failed. */
+  async #onResponse(attempt, response) {
+    const { status, ok } = response;
+    const nodeTime = Number(response.headers?.get("Lockd-Time"));
+    const id = response.headers?.get("Lockd-Cluster") || void 0;
+    noteCluster(this.#cluster, id);
+    if (id && attempt.expectedId && id !== attempt.expectedId) await this.#onWrongCluster(id);
+    if (id && this.#request.body?.lease) this.#checkClusterOfLease(attempt, id);
+    if (nodeTime) this.#cluster.skew_ms = nodeTime - Date.now();
+    if (status === 408) {
+      const mayRetryAtOnce = this.#arrival.widen({ margin: attempt.margin, age: attempt.age(), hasNodeTime: Boolean(nodeTime) });
+      if (mayRetryAtOnce) return;
+    }
+    const json = await readReply(response, Boolean(this.#request.body?.lease));
+    if (status === 202 && attempt.number < this.#count.attempts) return;
+    this.#onReply(attempt, { ...json, ok, age: attempt.age, cluster: id });
+  }
+  /** @param {string} id the cluster that has refused an attempt, which was meant for another */
+  #onWrongCluster(id) {
+    const { body } = this.#request;
+    this.#count.unsent++;
+    const mayBeQueued = Boolean(body?.wait_ms) && (sentBodies.has(body) || this.#count.attempts > this.#count.unsent);
+    return follow(this.#cluster, id, mayBeQueued);
+  }
+  /**
+   * Another cluster knows nothing of the lease, so its reply counts only if it has replaced ours at most endpoints.
+   * @type {(attempt: Attempt, id: string) => void}
+   */
+  #checkClusterOfLease(attempt, id) {
+    if (!this.#cluster.id || id === this.#cluster.id) return;
+    this.#foreign.add(attempt.endpoint);
+    if (!isMajority(this.#foreign.size, new Set(this.#cluster.endpoints).size)) throw new Error("the node belongs to another cluster");
+  }
+  /** @type {(attempt: Attempt, reply: object) => void} */
+  #onReply(attempt, reply) {
+    this.#outcome.reply ??= reply;
+    Object.assign(this.#cluster, { last: attempt.index, heard: attempt.age, problem: void 0, unanswered: 0 });
+    if (this.#request.path === "leases/renew") this.#cluster.renewal_ms = attempt.age();
+    this.#done.abort();
+  }
+  /** @type {(attempt: Attempt, error: unknown) => Promise<void>} */
+  async #onFailure(attempt, error) {
+    this.#outcome.error = error;
+    if (isUnsent(error)) this.#count.unsent++;
+    if (!this.#signal.aborted) {
+      this.#outcome.problem = describeFailure(attempt.endpoint, error);
+      this.#cluster.problem = this.#outcome.problem;
+    }
+    if (this.#cluster.triesOnce) this.#done.abort();
+    else await (0, import_promises3.setTimeout)(FAILURE_PAUSE_MS, null, { ref: this.#ref });
+  }
+  #conclude() {
+    this.#done.abort();
+    for (const attempt of this.#open) attempt.controller.abort();
+    const { body, stop } = this.#request;
+    const { attempts, unsent, copies } = this.#count;
+    const { reply, problem, error } = this.#outcome;
+    if (body && attempts > unsent) sentBodies.add(body);
+    if (!reply) throw stop?.reason ?? outage(problem, error);
+    if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), { attempts: attempts + copies - unsent });
+    return reply;
+  }
+};
 
 // core/guards.mjs
 var import_node_util = require("node:util");
 
 // core/lease.mjs
-var import_promises8 = require("node:timers/promises");
+var import_promises5 = require("node:timers/promises");
 
 // core/acquire.mjs
 var import_node_crypto2 = require("node:crypto");
-var import_promises6 = require("node:timers/promises");
-var import_promises7 = require("node:timers/promises");
+
+// core/crowds.mjs
+var import_promises4 = require("node:timers/promises");
+var WAITERS_MAX = 32;
+var BATCH = 8;
+var TIMER_MS_MAX = 2 ** 31 - 1;
+var nextCycle = import_promises4.setImmediate;
+var paced = 0;
+var lastBatch = Promise.resolve();
+function pace() {
+  paced++;
+  if (paced % BATCH === 0) lastBatch = lastBatch.then(() => nextCycle());
+  return lastBatch;
+}
+function admitFirstWaiters(queue) {
+  let admitted = 0;
+  for (const turn of queue) {
+    turn.abort("it is its turn");
+    admitted++;
+    if (admitted === WAITERS_MAX) return;
+  }
+}
+async function inTurn(cluster, { locks, name, mode, permits, of, wait_ms }, cancel, request) {
+  if (!wait_ms) return request();
+  cluster.queues ??= /* @__PURE__ */ new Map();
+  const key = JSON.stringify([cluster.endpoints, locks, name, mode, permits, of]);
+  const queue = cluster.queues.get(key) ?? /* @__PURE__ */ new Set();
+  const turn = new AbortController();
+  queue.add(turn);
+  cluster.queues.set(key, queue);
+  try {
+    if (queue.size > WAITERS_MAX) {
+      const signal = AbortSignal.any([turn.signal, cancel ?? turn.signal]);
+      await pause(wait_ms < 0 ? TIMER_MS_MAX : Math.min(wait_ms, TIMER_MS_MAX), { signal });
+    }
+    return await request();
+  } finally {
+    queue.delete(turn);
+    if (queue.size === 0) cluster.queues.delete(key);
+    admitFirstWaiters(queue);
+  }
+}
 
 // core/release.mjs
-var import_promises5 = require("node:timers/promises");
+var UNDO_MS = 1e3;
 var RELEASE_MS = 1e4;
 var BACKGROUND_MS = 3e3;
 var FETCH_EVERY = 5;
 var OUTAGE_MS = 6e5;
-var probes = /* @__PURE__ */ new WeakMap();
-function persist(cluster, total, attempt) {
-  const elapsed = stopwatch(), first = attempt(cluster, Math.min(total, cluster.ttl_ms, RELEASE_MS));
-  (async () => {
-    for (let result = first; await meetsOutage(result); ) {
-      const now = performance.now(), tick = Math.floor(now / BACKGROUND_MS) + 1;
-      await (0, import_promises5.setTimeout)(tick * BACKGROUND_MS - now, null, { ref: false });
-      if (elapsed() >= total) return;
-      const isDirect = tick % FETCH_EVERY !== 0, init = { ...cluster.init, isDirect };
-      if (isDirect && init.dispatcher) continue;
-      const probe2 = probes.get(cluster.endpoints), isFirst = probe2?.tick !== tick;
-      if (isDirect && probe2 && !isFirst && await meetsOutage(probe2.result)) continue;
-      result = attempt({ ...cluster, init, last: isDirect ? tick : tick / FETCH_EVERY }, RELEASE_MS / 4);
-      if (isFirst) probes.set(cluster.endpoints, { tick, result });
+var firstRetries = /* @__PURE__ */ new WeakMap();
+async function retryInBackground(cluster, operation, tick) {
+  const isDirect = tick % FETCH_EVERY !== 0;
+  const init = { ...cluster.init, isDirect };
+  if (isDirect && init.dispatcher) return true;
+  const first = firstRetries.get(cluster.endpoints);
+  if (isDirect && first?.tick === tick && await meetsOutage(first.result)) return true;
+  const result = operation({ ...cluster, init, last: isDirect ? tick : tick / FETCH_EVERY }, RELEASE_MS / 4);
+  if (first?.tick !== tick) firstRetries.set(cluster.endpoints, { tick, result });
+  return meetsOutage(result);
+}
+function persist(cluster, total, operation) {
+  const elapsed = stopwatch();
+  const result = operation(cluster, Math.min(total, cluster.ttl_ms, RELEASE_MS));
+  meetsOutage(result).then(async (needsRetry) => {
+    while (needsRetry) {
+      const now = performance.now();
+      const tick = Math.floor(now / BACKGROUND_MS) + 1;
+      await pause(tick * BACKGROUND_MS - now, { ref: false });
+      needsRetry = elapsed() < total && await retryInBackground(cluster, operation, tick);
     }
-  })();
-  return first;
+  });
+  return result;
 }
 function giveBack(cluster, request, { lease, previous }, use) {
-  const release = (flag) => persist(cluster, Math.max(cluster.ttl_ms, OUTAGE_MS), (nodes, limit) => call(nodes, "leases/release", { lease, ...flag }, limit));
+  const total = Math.max(cluster.ttl_ms, OUTAGE_MS);
+  const release = (flag = {}) => persist(cluster, total, (nodes, limit) => call(nodes, "leases/release", { lease, ...flag }, limit));
   if (use === "lost") return release({ lost: true });
-  if (!use || !request.at_least_ms && previous === "released") return release({});
-  return release({ unused: true }).catch((error) => error?.code === "invalid" ? release({}) : Promise.reject(error));
+  if (!use || !request.at_least_ms && previous === "released") return release();
+  return release({ unused: true }).catch((error) => error?.code === "invalid" ? release() : Promise.reject(error));
+}
+async function findLiveNode(cluster, limit) {
+  return !await meetsOutage(call(cluster, PROBE_PATH, void 0, limit));
 }
 async function undo(cluster, body, grant) {
   if (grant) return giveBack(cluster, body, grant, "unused");
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
   const total = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
-  if (hasDelay || total > CONFIRM_MS) await findNode(cluster, 0.75 * UNDO_MS);
-  else if (!await isAnswered(cluster, total)) return;
+  const expiresSoon = !hasDelay && total <= CONFIRM_MS;
+  if (expiresSoon && !await findLiveNode(cluster, total)) return;
+  if (!expiresSoon && cluster.endpoints.length > 1) await findLiveNode(cluster, 0.75 * UNDO_MS);
   await persist(cluster, total, async (nodes, limit) => {
     const found = await call(nodes, "leases", { ...body, wait_ms: hasDelay ? 1 : 0, poll_ms: void 0 }, limit);
     await giveBack(nodes, body, found, "unused").catch(() => {
@@ -394,19 +670,12 @@ async function undo(cluster, body, grant) {
 
 // core/acquire.mjs
 var USABLE = 0.9;
-var WAITERS_MAX = 32;
-var BATCH = 8;
-var UNDO_MS = 1e3;
 var OPTIONAL = ["confirm_within_ms", "poll_ms"];
-var nextCycle = import_promises6.setImmediate;
-var paced = 0;
-var lastBatch = Promise.resolve();
-function pace() {
-  if (++paced % BATCH === 0) lastBatch = lastBatch.then(() => nextCycle());
-  return lastBatch;
-}
+var usableTime = (ttlMs) => USABLE * ttlMs;
+var confirmWindow = (cluster) => Math.min(cluster.ttl_ms, CONFIRM_MS);
 async function awaitGrant(cluster, body, limit, cancel) {
-  for (let isQueued = false; ; ) {
+  let isQueued = false;
+  for (; ; ) {
     await pace();
     try {
       const reply = await call(cluster, "leases", body, limit(), cancel);
@@ -415,8 +684,7 @@ async function awaitGrant(cluster, body, limit, cancel) {
     } catch (error) {
       if (isQueued && error?.code === "limit") {
         if (body.wait_ms === 0) throw failure(error.code, error.message);
-        await (0, import_promises7.setTimeout)(Math.min(cluster.ttl_ms, CONFIRM_MS) / 10, null, { signal: cancel }).catch(() => {
-        });
+        await pause(confirmWindow(cluster) / 10, { signal: cancel });
         continue;
       }
       const refused = error?.code === "invalid" && OPTIONAL.find((key) => key in body && error.message.includes(key));
@@ -425,123 +693,191 @@ async function awaitGrant(cluster, body, limit, cancel) {
     }
   }
 }
-async function inTurn(cluster, { locks, name, mode, permits, of, wait_ms }, cancel, request) {
-  if (!wait_ms) return request();
-  const key = JSON.stringify([cluster.endpoints, locks, name, mode, permits, of]), queues = cluster.queues ??= /* @__PURE__ */ new Map();
-  const turn = new AbortController(), queue = queues.get(key) ?? /* @__PURE__ */ new Set();
-  queues.set(key, queue.add(turn));
-  try {
-    if (queue.size > WAITERS_MAX) {
-      const signal = AbortSignal.any([turn.signal, cancel ?? turn.signal]);
-      await (0, import_promises7.setTimeout)(Math.min(wait_ms < 0 ? Infinity : wait_ms, 2 ** 31 - 1), null, { signal }).catch(() => {
-      });
-    }
-    return await request();
-  } finally {
-    queue.delete(turn);
-    if (queue.size === 0) queues.delete(key);
-    let place = 0;
-    for (const next of queue) {
-      if (++place > WAITERS_MAX) break;
-      next.abort("it is its turn");
-    }
-  }
+function needsConfirmation(body, grant, ttlMs) {
+  const isFresh = grant.ttl_ms >= ttlMs && grant.age() < ttlMs / 4;
+  return "confirm_within_ms" in body || !isFresh;
+}
+async function confirmGrant(cluster, body, grant, limit, cancel) {
+  await identify(cluster, cancel, grant.cluster);
+  if (grant.cluster && grant.cluster !== cluster.id) throw failure("lost", "the grant came from another cluster");
+  if (!needsConfirmation(body, grant, cluster.ttl_ms) && !cancel?.aborted) return grant;
+  const renewal = await call(cluster, "leases/renew", { lease: grant.lease }, limit(), cancel);
+  if (renewal.age() < usableTime(renewal.ttl_ms)) return { ...grant, ...renewal };
+  throw failure("lost", "the lease ended before its confirmation arrived");
+}
+async function recover(cluster, body, grant, error, cancel) {
+  const needsUndo = grant || sentBodies.has(body) && error?.attempts !== 1;
+  const undone = needsUndo && undo(cluster, body, grant).catch(() => {
+  });
+  if (undone && error?.code !== "unavailable") await Promise.race([undone, pause(UNDO_MS, { ref: false })]);
+  const isHoldTooShort = grant && Number(body.max_hold_ms || Infinity) < confirmWindow(cluster);
+  if (error?.code !== "lost" || isHoldTooShort || cancel?.aborted) throw error;
+  await undone;
 }
 async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
-  const { ttl_ms, timeout_ms = ttl_ms } = cluster, window = Math.min(ttl_ms, CONFIRM_MS);
-  const left = () => wait_ms === -1 ? -1 : Math.max(0, Math.ceil(wait_ms - waited()));
+  const { ttl_ms, timeout_ms = ttl_ms } = cluster;
+  const window = confirmWindow(cluster);
+  const waitLeft = () => wait_ms === -1 ? -1 : Math.max(0, Math.ceil(wait_ms - waited()));
   const limit = () => wait_ms === -1 ? Infinity : wait_ms + timeout_ms - waited();
   if (window < ttl_ms) request.confirm_within_ms ??= window;
   if (wait_ms !== 0) request.poll_ms ??= Math.ceil(window / 5);
   await identify(cluster, cancel);
   for (; ; ) {
     cancel?.throwIfAborted();
-    const body = { ...request, ttl_ms, secret: (0, import_node_crypto2.randomUUID)(), get wait_ms() {
-      return left();
-    } };
+    const body = {
+      ...request,
+      ttl_ms,
+      secret: (0, import_node_crypto2.randomUUID)(),
+      get wait_ms() {
+        return waitLeft();
+      }
+    };
     let grant;
     try {
       grant = await awaitGrant(cluster, body, limit, cancel);
-      await identify(cluster, cancel, grant.cluster);
-      if (grant.cluster && grant.cluster !== cluster.id) throw failure("lost", "the grant came from another cluster");
-      const isFresh = !("confirm_within_ms" in body) && grant.ttl_ms >= ttl_ms && grant.age() < ttl_ms / 4;
-      if (isFresh && !cancel?.aborted) return grant;
-      const renewal = await call(cluster, "leases/renew", { lease: grant.lease }, limit(), cancel);
-      if (renewal.age() < USABLE * renewal.ttl_ms) return { ...grant, ...renewal };
-      throw failure("lost", "the lease ended before its confirmation arrived");
+      return await confirmGrant(cluster, body, grant, limit, cancel);
     } catch (error) {
-      const undone = (grant || sent.has(body) && error?.attempts !== 1) && undo(cluster, body, grant).catch(() => {
-      });
-      if (undone && error?.code !== "unavailable") await Promise.race([undone, (0, import_promises7.setTimeout)(UNDO_MS, null, { ref: false })]);
-      const isHoldTooShort = grant && Number(request.max_hold_ms || Infinity) < window;
-      if (error?.code !== "lost" || isHoldTooShort || cancel?.aborted) throw error;
-      await undone;
+      await recover(cluster, body, grant, error, cancel);
     }
   }
 }
 
 // core/lease.mjs
-async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased, isUnused } = {}) {
-  const { wait_ms = 0 } = request, waited = stopwatch(), ended = new AbortController();
-  refusePasswords(cluster.endpoints.map(cluster.send || /** @type {Extras} */
-  cluster.init?.dispatcher ? withoutPassword : String));
+async function hold(cluster, request, cancel, listeners = {}) {
+  const waited = stopwatch();
+  checkAcquire(cluster, request);
+  const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel));
+  const lease = new Lease(cluster, request, grant, listeners);
+  const { token, fence_floor: fenceFloor, previous } = grant;
+  return { token, fenceFloor, previous, signal: lease.signal, held: () => lease.held(), release: () => lease.release() };
+}
+function checkAcquire(cluster, request) {
+  const { wait_ms = 0 } = request;
+  const needsFetch = !cluster.send && !/** @type {Extras | undefined} */
+  cluster.init?.dispatcher;
+  refusePasswords(cluster.endpoints.map(needsFetch ? String : withoutPassword));
   if (!(cluster.ttl_ms > 0)) throw new TypeError("cluster.ttl_ms must be a positive number, such as 10000");
   if ("ttl_ms" in request || "secret" in request) throw new TypeError("omit ttl_ms and secret; set cluster.ttl_ms");
   if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");
-  const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel)), { lease } = grant;
-  cluster.holds = (cluster.holds ?? 0) + 1;
-  ended.signal.addEventListener("abort", () => cluster.holds = Number(cluster.holds) - 1);
-  const left = () => USABLE * grant.ttl_ms - grant.age();
-  const lose = (cause) => {
-    if (ended.signal.aborted) return;
-    ended.abort(failure("lost", "the lock was lost", cause));
-    onLost?.(typeof cause === "string" ? cause : cause.message);
-  };
-  const held = () => {
-    if (!(left() > 0)) lose(grant.ttl_ms < cluster.ttl_ms ? "the maximum hold time has passed" : "the lease has expired");
-    return !ended.signal.aborted;
-  };
-  (async () => {
-    for (; ; ) {
-      await (0, import_promises8.setTimeout)(Math.max(0, Math.min(cluster.ttl_ms / 4 - grant.age(), left() + 2)), null, { signal: ended.signal });
-      if (!held()) return;
-      const warning = setTimeout(() => held() && onJeopardy?.(), left() / 2);
-      const renewal = await call(cluster, "leases/renew", { lease }, left(), ended.signal).finally(() => clearTimeout(warning));
-      if (held()) Object.assign(grant, renewal);
-    }
-  })().catch(lose);
-  let isComplete = false;
-  const release = async () => {
-    const wasHeld = held();
-    isComplete ||= wasHeld;
-    ended.abort(failure("lost", "the lock was lost", "it was released"));
-    const use = isUnused?.() ? "unused" : isComplete || ended.signal.reason.cause?.code === "lost" ? void 0 : "lost";
-    if (use === "lost" && grant.ttl_ms < cluster.ttl_ms) {
-      (0, import_promises8.setTimeout)(Math.min((1 - USABLE) * grant.ttl_ms + Number(request.max_hold_ms) / 50 + CONFIRM_MS, cluster.ttl_ms), null, { ref: false }).then(() => giveBack(cluster, request, grant, use)).catch(() => {
-      });
-      throw ended.signal.reason;
-    }
-    const error = await new Promise((resolve2) => {
-      const timer = setTimeout(() => resolve2(outage(cluster.problem)), Math.min(cluster.timeout_ms ?? Infinity, RELEASE_MS));
-      giveBack(cluster, request, grant, use).then(resolve2, resolve2).finally(() => clearTimeout(timer));
-    });
-    if (!wasHeld) throw ended.signal.reason;
-    if (!error.ok && error.code !== "lost") onUnreleased?.(error.message);
-    if (error.code !== "lost" || error.attempts > 1) return;
-    onLost?.(error.message);
-    throw error;
-  };
-  return { token: grant.token, fenceFloor: grant.fence_floor, previous: grant.previous, signal: ended.signal, held, release };
 }
+var Lease = class {
+  #ended = new AbortController();
+  signal = this.#ended.signal;
+  #cluster;
+  #request;
+  #grant;
+  // with the `age` and `ttl_ms` of the last renewal
+  #listeners;
+  #isComplete = false;
+  // whether it was held until its first release. A second one must not report a loss, because it could overtake.
+  /**
+   * @param {Cluster} cluster
+   * @param {LockRequest} request
+   * @param {Grant} grant
+   * @param {Listeners} listeners
+   */
+  constructor(cluster, request, grant, listeners) {
+    this.#cluster = cluster;
+    this.#request = request;
+    this.#grant = grant;
+    this.#listeners = listeners;
+    cluster.holds = (cluster.holds ?? 0) + 1;
+    this.#renewUntilEnd().catch((error) => this.#lose(error));
+  }
+  held() {
+    const hasTime = this.#left() > 0;
+    if (!hasTime) this.#lose(this.#isNearMaxHold() ? "the maximum hold time has passed" : "the lease has expired");
+    return !this.signal.aborted;
+  }
+  async release() {
+    const wasHeld = this.held();
+    this.#isComplete ||= wasHeld;
+    this.#end("it was released");
+    const use = this.#use();
+    if (use === "lost" && this.#isNearMaxHold()) {
+      this.#giveBackAfterMaxHold().catch(() => {
+      });
+      throw this.signal.reason;
+    }
+    const error = await this.#giveBackWithinTimeout(use);
+    if (!wasHeld) throw this.signal.reason;
+    if (!error) return;
+    if (error.code !== "lost") {
+      this.#listeners.onUnreleased?.(error.message);
+      return;
+    }
+    if (error.attempts > 1) return;
+    this.#listeners.onLost?.(error.message);
+    throw error;
+  }
+  #left() {
+    return usableTime(this.#grant.ttl_ms) - this.#grant.age();
+  }
+  /** The cluster grants less than the TTL only if the maximum hold ends earlier. */
+  #isNearMaxHold() {
+    return this.#grant.ttl_ms < this.#cluster.ttl_ms;
+  }
+  async #renewUntilEnd() {
+    const { signal } = this;
+    const { lease } = this.#grant;
+    const { onJeopardy } = this.#listeners;
+    for (; ; ) {
+      const untilRenewal = this.#cluster.ttl_ms / 4 - this.#grant.age();
+      const untilExpiry = this.#left() + 2;
+      await (0, import_promises5.setTimeout)(Math.max(0, Math.min(untilRenewal, untilExpiry)), null, { signal });
+      if (!this.held()) return;
+      const warning = setTimeout(() => {
+        if (this.held()) onJeopardy?.();
+      }, this.#left() / 2);
+      const renewal = await call(this.#cluster, "leases/renew", { lease }, this.#left(), signal).finally(() => clearTimeout(warning));
+      if (this.held()) Object.assign(this.#grant, renewal);
+    }
+  }
+  /** @param {string | Error} cause */
+  #end(cause) {
+    if (this.signal.aborted) return;
+    this.#cluster.holds = Number(this.#cluster.holds) - 1;
+    this.#ended.abort(failure("lost", "the lock was lost", cause));
+  }
+  /** @param {string | Error} cause */
+  #lose(cause) {
+    if (this.signal.aborted) return;
+    this.#end(cause);
+    this.#listeners.onLost?.(typeof cause === "string" ? cause : cause.message);
+  }
+  /** @returns {Use} */
+  #use() {
+    if (this.#listeners.isUnused?.()) return "unused";
+    const isEndedByCluster = this.signal.reason.cause?.code === "lost";
+    return this.#isComplete || isEndedByCluster ? void 0 : "lost";
+  }
+  /** Lets the cluster end the hold first, so that the next holder learns of "max_hold". That leaves the lease's session to end. */
+  async #giveBackAfterMaxHold() {
+    const { ttl_ms } = this.#grant;
+    const untilEnd = ttl_ms - usableTime(ttl_ms) + Number(this.#request.max_hold_ms) / 50 + CONFIRM_MS;
+    await pause(Math.min(untilEnd, this.#cluster.ttl_ms), { ref: false });
+    await giveBack(this.#cluster, this.#request, this.#grant, "lost");
+  }
+  /** @type {(use: Use) => Promise<any>} Returns the error, if any. After the timeout, the release continues in the background. */
+  #giveBackWithinTimeout(use) {
+    const cluster = this.#cluster;
+    return new Promise((resolve2) => {
+      const timer = setTimeout(() => resolve2(outage(cluster.problem)), Math.min(cluster.timeout_ms ?? Infinity, RELEASE_MS));
+      giveBack(cluster, this.#request, this.#grant, use).then(() => resolve2(void 0), resolve2).finally(() => clearTimeout(timer));
+    });
+  }
+};
 
 // core/guards.mjs
 async function finish(result) {
-  const value = await result, promises = (
-    /** @type {unknown[]} */
-    []
-  );
-  if (Array.isArray(value)) Array.prototype.forEach.call(value, (each) => import_node_util.types.isPromise(each) && promises.push(each));
-  if (promises.length > 0) await Promise.allSettled(promises).then(() => Promise.all(promises));
+  const value = await result;
+  if (!Array.isArray(value)) return value;
+  const promises = [];
+  Array.prototype.forEach.call(value, (each) => {
+    if (import_node_util.types.isPromise(each)) promises.push(each);
+  });
+  await Promise.allSettled(promises);
+  await Promise.all(promises);
   return value;
 }
 async function guard(lock, work) {
@@ -771,7 +1107,7 @@ function connection(given, log) {
 }
 
 // once.mjs
-var import_promises9 = require("node:timers/promises");
+var import_promises6 = require("node:timers/promises");
 var KEEP_PERIODS = 3;
 var KEEP_MS_MAX = 31 * 24 * 3600 * 1e3;
 var EARLY_MS_MAX = 500;
@@ -836,7 +1172,7 @@ async function once(client, name, job, options, warnOfKey) {
   const { everyMs, period, keepMs, waitMs, ...holdOptions } = options, elapsed = stopwatch();
   const { key, keep, age } = periodOf({ everyMs, period, keepMs }, Date.now()), marker = `${name}/done/${key}`;
   warnOfKey(key);
-  if (age < 0) await (0, import_promises9.setTimeout)(1 - age);
+  if (age < 0) await (0, import_promises6.setTimeout)(1 - age);
   let hasStarted = false;
   const runUnlessDone = async (lock) => {
     unusedLocks.add(lock);

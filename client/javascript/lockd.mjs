@@ -15,29 +15,26 @@ import {types} from "node:util";
 import {urlToHttpOptions} from "node:url";
 
 // ==== core/acquire.mjs ====
-// Gets a grant.
+// Gets a grant: polls while the request is queued, confirms the grant, and undoes a request that has failed.
+
+/** @typedef {{lease: string, token: string, fence_floor: string, previous: string, ttl_ms: number, age: () => number, cluster?: string}} Grant */
 
 const USABLE = 0.9; // The part of the TTL that a holder may use, because NTP can slow both clocks by up to a tenth.
-const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds would leave no time for the holder's renewals.
-const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
-const UNDO_MS = 1000; // how long a failed acquire waits for its withdrawal, because the program may exit next
 const OPTIONAL = ["confirm_within_ms", "poll_ms"]; // An older cluster refuses these by name.
 
-const nextCycle = setImmediate; // A test may replace it later, and a fake that never fires would stop every acquire.
-let paced = 0, lastBatch = Promise.resolve();
+/** @type {(ttlMs: number) => number} */
+const usableTime = (ttlMs) => USABLE * ttlMs;
 
-/** Spreads a crowd of requests over cycles of the event loop, so that a renewal need not wait for all of them. */
-function pace() {
-  if (++paced % BATCH === 0) lastBatch = lastBatch.then(() => nextCycle());
-  return lastBatch;
-}
+/** @type {(cluster: Cluster) => number} Returns how long a grant lasts until its first renewal. */
+const confirmWindow = (cluster) => Math.min(cluster.ttl_ms, CONFIRM_MS);
 
 /**
  * Repeats a request until it is granted or fails. Removes the optional members that the cluster lacks from `body`.
- * @type {(cluster: Cluster, body: LockRequest, limit: () => number, cancel?: AbortSignal) => Promise<any>}
+ * @type {(cluster: Cluster, body: LockRequest, limit: () => number, cancel?: AbortSignal) => Promise<Grant>}
  */
 async function awaitGrant(cluster, body, limit, cancel) {
-  for (let isQueued = false; ;) {
+  let isQueued = false;
+  for (;;) {
     await pace();
     try {
       const reply = await call(cluster, "leases", body, limit(), cancel);
@@ -46,7 +43,7 @@ async function awaitGrant(cluster, body, limit, cancel) {
     } catch (/** @type {any} */ error) {
       if (isQueued && error?.code === "limit") { // Only this poll was refused. The request still has its place.
         if (body.wait_ms === 0) throw failure(error.code, error.message); // Without `attempts`, it is undone.
-        await sleep(Math.min(cluster.ttl_ms, CONFIRM_MS) / 10, null, {signal: cancel}).catch(() => {});
+        await pause(confirmWindow(cluster) / 10, {signal: cancel});
         continue;
       }
       const refused = error?.code === "invalid" && OPTIONAL.find((key) => key in body && error.message.includes(key));
@@ -57,73 +54,106 @@ async function awaitGrant(cluster, body, limit, cancel) {
 }
 
 /**
- * Runs `request` when few enough earlier ones wait for the same locks, or when `wait_ms` has passed or `cancel` aborts.
- * @type {<T>(cluster: Cluster, locks: LockRequest, cancel: AbortSignal | undefined, request: () => Promise<T>) => Promise<T>}
+ * Returns whether a grant must be renewed before the work starts: if it is provisional, if a renewal is due, or if a maximum
+ * hold time has shortened it. Without a renewal, the wait would count against that time.
+ * @type {(body: LockRequest, grant: Pick<Grant, "ttl_ms" | "age">, ttlMs: number) => boolean}
  */
-async function inTurn(cluster, {locks, name, mode, permits, of, wait_ms}, cancel, request) {
-  if (!wait_ms) return request();
-  const key = JSON.stringify([cluster.endpoints, locks, name, mode, permits, of]), queues = cluster.queues ??= new Map();
-  const turn = new AbortController(), queue = queues.get(key) ?? new Set();
-  queues.set(key, queue.add(turn));
-  try {
-    if (queue.size > WAITERS_MAX) {
-      const signal = AbortSignal.any([turn.signal, cancel ?? turn.signal]);
-      await sleep(Math.min(wait_ms < 0 ? Infinity : wait_ms, 2 ** 31 - 1), null, {signal}).catch(() => {});
-    }
-    return await request();
-  } finally {
-    queue.delete(turn);
-    if (queue.size === 0) queues.delete(key);
-    let place = 0;
-    for (const next of queue) {
-      if (++place > WAITERS_MAX) break;
-      next.abort("it is its turn");
-    }
-  }
+function needsConfirmation(body, grant, ttlMs) {
+  const isFresh = grant.ttl_ms >= ttlMs && grant.age() < ttlMs / 4;
+  return "confirm_within_ms" in body || !isFresh;
+}
+
+/** @type {(cluster: Cluster, body: LockRequest, grant: Grant, limit: () => number, cancel?: AbortSignal) => Promise<Grant>} */
+async function confirmGrant(cluster, body, grant, limit, cancel) {
+  await identify(cluster, cancel, grant.cluster); // No endpoint may have named its cluster before.
+  if (grant.cluster && grant.cluster !== cluster.id) throw failure("lost", "the grant came from another cluster");
+  if (!needsConfirmation(body, grant, cluster.ttl_ms) && !cancel?.aborted) return grant;
+  const renewal = await call(cluster, "leases/renew", {lease: grant.lease}, limit(), cancel);
+  if (renewal.age() < usableTime(renewal.ttl_ms)) return {...grant, ...renewal};
+  throw failure("lost", "the lease ended before its confirmation arrived");
+}
+
+/**
+ * Undoes a request that has failed with `error`. Returns if the caller should send a new one, and throws the error otherwise.
+ * @type {(cluster: Cluster, body: LockRequest, grant: Grant | undefined, error: any, cancel?: AbortSignal) => Promise<void>}
+ */
+async function recover(cluster, body, grant, error, cancel) {
+  // If the only attempt was refused, the cluster has nothing of the request.
+  const needsUndo = grant || (sentBodies.has(body) && error?.attempts !== 1);
+  const undone = needsUndo && undo(cluster, body, grant).catch(() => {});
+  if (undone && error?.code !== "unavailable") await Promise.race([undone, pause(UNDO_MS, {ref: false})]);
+  const isHoldTooShort = grant && Number(body.max_hold_ms || Infinity) < confirmWindow(cluster);
+  if (error?.code !== "lost" || isHoldTooShort || cancel?.aborted) throw error;
+  await undone;
 }
 
 /**
  * Returns a confirmed grant. If that takes a renewal, the grant has its `age` and `ttl_ms`.
- * @type {(cluster: Cluster, request: LockRequest, waited: () => number, cancel?: AbortSignal) => Promise<any>}
+ * @type {(cluster: Cluster, request: LockRequest, waited: () => number, cancel?: AbortSignal) => Promise<Grant>}
  */
 async function acquire(cluster, {wait_ms = 0, ...request}, waited, cancel) {
-  const {ttl_ms, timeout_ms = ttl_ms} = cluster, window = Math.min(ttl_ms, CONFIRM_MS);
-  const left = () => (wait_ms === -1 ? -1 : Math.max(0, Math.ceil(wait_ms - waited())));
+  const {ttl_ms, timeout_ms = ttl_ms} = cluster;
+  const window = confirmWindow(cluster);
+  const waitLeft = () => (wait_ms === -1 ? -1 : Math.max(0, Math.ceil(wait_ms - waited())));
   const limit = () => (wait_ms === -1 ? Infinity : wait_ms + timeout_ms - waited());
   if (window < ttl_ms) request.confirm_within_ms ??= window;
   if (wait_ms !== 0) request.poll_ms ??= Math.ceil(window / 5);
   await identify(cluster, cancel);
   for (;;) {
     cancel?.throwIfAborted();
-    const body = {...request, ttl_ms, secret: randomUUID(), get wait_ms() { return left(); }};
+    // All attempts with one secret are the same request to the cluster. Each sends what is left of the wait.
+    const body = {
+      ...request,
+      ttl_ms,
+      secret: randomUUID(),
+      get wait_ms() {
+        return waitLeft();
+      },
+    };
     let grant;
     try {
       grant = await awaitGrant(cluster, body, limit, cancel);
-      await identify(cluster, cancel, grant.cluster); // No endpoint may have named its cluster before.
-      if (grant.cluster && grant.cluster !== cluster.id) throw failure("lost", "the grant came from another cluster");
-      // No renewal is due yet. Without one, the wait would count against a maximum hold time.
-      const isFresh = !("confirm_within_ms" in body) && grant.ttl_ms >= ttl_ms && grant.age() < ttl_ms / 4;
-      if (isFresh && !cancel?.aborted) return grant;
-      const renewal = await call(cluster, "leases/renew", {lease: grant.lease}, limit(), cancel);
-      if (renewal.age() < USABLE * renewal.ttl_ms) return {...grant, ...renewal};
-      throw failure("lost", "the lease ended before its confirmation arrived");
-    } catch (/** @type {any} */ error) {
-      const undone = (grant || (sent.has(body) && error?.attempts !== 1)) && undo(cluster, body, grant).catch(() => {});
-      if (undone && error?.code !== "unavailable") await Promise.race([undone, sleep(UNDO_MS, null, {ref: false})]);
-      const isHoldTooShort = grant && Number(request.max_hold_ms || Infinity) < window;
-      if (error?.code !== "lost" || isHoldTooShort || cancel?.aborted) throw error;
-      await undone;
+      return await confirmGrant(cluster, body, grant, limit, cancel);
+    } catch (error) {
+      await recover(cluster, body, grant, error, cancel);
     }
   }
 }
 
 // ==== core/addresses.mjs ====
-// Remembers the addresses of host names.
+// Remembers the addresses of host names, so that a holder keeps its lock while look-ups fail or stall.
+
+/** @typedef {{addresses: dns.LookupAddress[], age: () => number, error?: unknown, pending?: Promise<unknown>}} Host */
 
 const LOOKUP_MS = 150; // how long an attempt waits for a look-up, if the name has had addresses before
+const REFRESH_MS = 30_000; // between the look-ups of a name that no attempt needs yet
 
 /** @type {Map<string, Host>} */
 const hosts = new Map();
+
+/** @type {(name: string) => dns.LookupAddress[]} */
+const knownAddresses = (name) => hosts.get(name)?.addresses ?? [];
+
+/** @type {(url: string) => string | undefined} Returns the host of a URL, unless it is an address. */
+function nameIn(url) {
+  const hostname = URL.canParse(url) ? new URL(url).hostname : "";
+  return /^[\d.]*$|^\[/.test(hostname) ? undefined : hostname;
+}
+
+/** @type {(name: string, host: Host) => Promise<void>} */
+async function askResolver(name, host) {
+  const options = /** @type {const} */ ({all: true, hints: process.platform === "win32" ? 0 : dns.ADDRCONFIG});
+  host.age = stopwatch();
+  try {
+    host.addresses = await new Promise((resolve, reject) => {
+      dns.lookup(name, options, (error, addresses) => (error ? reject(error) : resolve(addresses)));
+    });
+    host.error = undefined;
+  } catch (error) {
+    host.error = error;
+  }
+  host.pending = undefined;
+}
 
 /**
  * Looks up a name. If it has had addresses before, they stand in for a look-up that fails, or that waits for the resolver
@@ -133,19 +163,14 @@ const hosts = new Map();
 async function lookUp(name) {
   const host = hosts.get(name) ?? {addresses: [], age: stopwatch()};
   hosts.set(name, host);
-  host.pending ??= new Promise((resolve) => {
-    host.age = stopwatch();
-    dns.lookup(name, {all: true, hints: process.platform === "win32" ? 0 : dns.ADDRCONFIG}, (error, addresses) => {
-      resolve(Object.assign(host, {error, addresses: error ? host.addresses : addresses}));
-    });
-  }).catch((error) => (host.error = error)).finally(() => (host.pending = undefined));
+  host.pending ??= askResolver(name, host);
   if (host.addresses.length === 0) await host.pending;
-  else await Promise.race([host.pending, sleep(Math.max(0, LOOKUP_MS - host.age()), null, {ref: false})]);
+  else await Promise.race([host.pending, pause(LOOKUP_MS - host.age(), {ref: false})]);
   return {...host, isStale: host.addresses.length > 0 && Boolean(host.pending ?? host.error)};
 }
 
-/** @type {(name: string, options: dns.LookupOptions, done: (...result: any[]) => void) => void} `lookUp` for a socket */
-function lookup(name, {all, family}, done) {
+/** @type {(name: string, options: dns.LookupOptions, done: (...result: any[]) => void) => void} */
+function lookUpForSocket(name, {all, family}, done) {
   lookUp(name).then(({addresses, error}) => {
     const usable = addresses.filter((each) => !family || each.family === family);
     if (usable.length === 0) done(error ?? failure("ENOTFOUND", `${name} has no IPv${family} address`));
@@ -153,35 +178,106 @@ function lookup(name, {all, family}, done) {
   });
 }
 
-/** @type {(url: string) => string | undefined} the host of a URL, unless it is an address */
-function nameIn(url) {
-  const hostname = URL.canParse(url) ? new URL(url).hostname : "";
-  return /^[\d.]*$|^\[/.test(hostname) ? undefined : hostname;
+/** @type {(endpoints: string[]) => void} During a failover, it may be too late to learn the addresses of the other nodes. */
+function refreshAddresses(endpoints) {
+  for (const name of endpoints.map(nameIn)) {
+    if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
+  }
 }
 
-// ==== core/call.mjs ====
-// Repeats a request until a node replies.
+// ==== core/arrival.mjs ====
+// Decides by when an acquire must reach a node, and what follows if the node refuses it as late (status 408). It does no I/O.
+//
+// The kernel or a proxy can deliver an acquire after the next attempt has been served, or after the call has failed. So each
+// attempt has a deadline in the header Lockd-Not-After. It is in the nodes' clock, which each reply shows in Lockd-Time.
 
-const REACHED = 0.6; // The part of an attempt's timeout that follows a handshake. The node may be cut off from the others.
-const CONFIRM_MS = 10_000; // how long a caller that vanishes during its wait can block the lock
-const RETRY_MS = 500; // Behind a load balancer, several attempts in a row can reach one frozen node.
-const CONNECT_MS = 100; // Each overlapping attempt opens a connection. A TLS handshake can take this long on a busy machine.
-const REFRESH_MS = 30_000; // between the look-ups of a name that no attempt needs yet
 const ARRIVAL_MS = 1000; // the least time that an acquire gets to reach a node
 
-/**
- * A framework may give `fetch` a cache, whose reply would renew nothing. Depending on the route, Next.js obeys "no-store",
- * ignores it or throws. So no two attempts have the same headers, and even rounds rely on that alone.
- * @type {(given: RequestInit["headers"], round: number) => {headers: Headers, cache?: "no-store"}}
- */
-function uncached(given, round) {
+/** The time that the attempts of one call get to reach a node. */
+class ArrivalMargin {
+  #slowness = 0; // how long a refused attempt has shown the way to a node to be, with a reserve
+
+  /** @type {(timeout: number, left: number) => number} `left` is the rest of the call's time. Infinity means no deadline. */
+  next(timeout, left) {
+    const usual = Math.min(Math.max(timeout, ARRIVAL_MS), left);
+    return Math.max(usual, this.#slowness);
+  }
+
+  /**
+   * Handles the status 408. A reply without the nodes' time cannot correct our clock, so later attempts get no deadline.
+   * Returns true if the retry needs no pause, because the clock has just been corrected. Fake timers would not end a pause.
+   * @type {(refused: {margin: number, age: number, hasNodeTime: boolean}) => boolean}
+   */
+  widen({margin, age, hasNodeTime}) {
+    const isFirst = this.#slowness === 0;
+    this.#slowness = hasNodeTime ? 2 * Math.max(margin, age) : Infinity;
+    return isFirst && hasNodeTime;
+  }
+}
+
+/** @type {(now: number, margin: number, skewMs?: number) => string | undefined} Returns the value of Lockd-Not-After. */
+function notAfter(now, margin, skewMs = 0) {
+  return margin < Infinity ? String(Math.ceil(now + skewMs + margin)) : undefined;
+}
+
+// ==== core/attempt.mjs ====
+// One attempt of a call: its request to one endpoint, and the meaning of the response.
+
+class Attempt {
+  age = stopwatch(); // A lease counts from the moment at which its request was sent.
+  controller = new AbortController(); // In Node.js 18, `fetch` warns if a hundred requests have shared a signal.
+  /** Resolves when the response has been handled, or the pause after a failure is over. */
+  ended = Promise.resolve();
+
+  /**
+   * @param {Cluster} cluster
+   * @param {{path: string, body: any, first: number, number: number, margin: number}} plan see `chooseEndpoint` and `ArrivalMargin`
+   */
+  constructor(cluster, {path, body, first, number, margin}) {
+    const {index, round} = chooseEndpoint(cluster.endpoints.length, first, number);
+    this.number = number;
+    this.margin = margin;
+    this.index = index;
+    this.round = round;
+    this.endpoint = cluster.endpoints[index];
+    this.url = `${withoutPassword(this.endpoint)}/v1/${path}`;
+    this.expectedId = expectedCluster(cluster, path, body);
+    const deadline = path === "leases" ? notAfter(Date.now(), margin, cluster.skew_ms) : undefined;
+    this.init = {
+      ...cluster.init,
+      method: body ? "POST" : "GET",
+      headers: requestHeaders(cluster.init?.headers, deadline, this.expectedId),
+      // A framework may give `fetch` a cache, whose reply would renew nothing. Depending on the route, Next.js obeys
+      // "no-store", ignores it or throws. So even rounds rely on the unique header Lockd-Attempt alone.
+      cache: round % 2 === 0 ? undefined : /** @type {const} */ ("no-store"),
+      body: JSON.stringify(body),
+      signal: this.controller.signal,
+      endpoint: this.endpoint,
+    };
+  }
+}
+
+/** @type {(given: RequestInit["headers"], deadline?: string, clusterId?: string) => Headers} */
+function requestHeaders(given, deadline, clusterId) {
   const headers = new Headers(given);
   headers.set("Content-Type", "application/json");
   headers.set("Accept-Encoding", "identity"); // Decompression would wait for libuv's thread pool.
   headers.set("Cache-Control", "no-cache, no-store");
   headers.set("Lockd-Attempt", randomUUID());
-  return {headers, cache: round % 2 === 0 ? undefined : "no-store"};
+  if (deadline) headers.set("Lockd-Not-After", deadline);
+  if (clusterId) headers.set("Lockd-Cluster", clusterId);
+  return headers;
 }
+
+/** @type {(status: number, hasLease: boolean) => boolean} Returns whether a response calls for another attempt. */
+function isTemporary(status, hasLease) {
+  if (status >= 500 || status === 408) return true;
+  // A holder does not give up its lease because of the limits or the settings of one node or proxy.
+  return hasLease && [404, 421, 429].includes(status);
+}
+
+/** @type {(error: any) => boolean} Returns whether an error proves that the request has reached no node. */
+const isUnsent = (error) => ["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code);
 
 /** @type {(content: string) => string} A node replies with JSON, and a proxy with anything. */
 function messageIn(content) {
@@ -192,128 +288,175 @@ function messageIn(content) {
   }
 }
 
-/** @type {(endpoint: string, error: any) => string} The message of a failed connect repeats the address. */
-function describe(endpoint, error) {
-  const {message, code} = error.cause ?? error, shown = withoutPassword(endpoint);
-  return `${shown}: ${String(message || code || error.message).replace(` ${shown.split("/")[2]}`, "")}`;
+/** @type {(response: Response, hasLease: boolean) => Promise<any>} Returns the JSON of a final response, and throws for any other. */
+async function readReply(response, hasLease) {
+  const {status} = response;
+  if (isTemporary(status, hasLease)) throw new Error(messageIn(await response.text()) || `status ${status}`);
+  return response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
 }
 
+// ==== core/call.mjs ====
+// Repeats one request at one endpoint after another, until a node gives a final reply.
+
 /** @type {WeakSet<object>} the bodies that may have reached a node */
-const sent = new WeakSet();
+const sentBodies = new WeakSet();
 
 /**
- * Asks one node after another. A slow attempt stays open, because hanging up would withdraw a wait.
+ * Returns the JSON of the reply, with `ok`, the `age` of its attempt, and the id of its `cluster`. A refusal throws its code,
+ * with the number of `attempts` that may have reached a node. After `limit` milliseconds, the code is "unavailable".
  * @type {(cluster: Cluster, path: string, body: any, limit: number, stop?: AbortSignal) => Promise<any>}
  */
 async function call(cluster, path, body, limit, stop) {
-  const elapsed = stopwatch(), done = new AbortController(), open = new Set(), dialling = new Set(), foreign = new Set();
-  const signal = AbortSignal.any([done.signal, stop ?? done.signal]);
-  setMaxListeners(1000, signal); // Each recent attempt has a timer.
-  const init = {...cluster.init, method: body ? "POST" : "GET"};
-  const ref = !(/** @type {Extras} */ (init).isDirect); // Frequent retries in the background must not delay an exit.
-  // During a failover, it may be too late to learn the addresses of the other nodes.
-  for (const name of cluster.endpoints.map(nameIn)) {
-    if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
-  }
-  const patience = body?.poll_ms ? 2 * body.poll_ms : Math.min(cluster.ttl_ms / 5, 0.4 * CONFIRM_MS);
-  // Reads and renewals do not disturb each other. Any other attempt takes the session away from the previous one.
-  const isRenewal = path === "leases/renew", mayOverlap = !body || isRenewal;
-  const wait = (/** @type {Promise<unknown>} */ attempt, /** @type {number} */ ms) =>
-    Promise.race([attempt, sleep(Math.max(0, Math.min(ms, limit - elapsed())), null, {signal, ref}).catch(() => {})]);
-  let /** @type {{attempt: Promise<unknown>, age: () => number} | undefined} the last handshake */ reached;
-  let /** @type {any} */ reply, lastError, problem = "", attempts = 0, unsent = 0, copies = 0;
-  const onCopy = () => copies++;
-  // Such a wait may have been queued behind a holder, who still works if an address only leads astray.
-  const isPending = () => Boolean(body?.wait_ms) && (sent.has(body) || attempts > unsent);
-  let slowness = 0; // how long a refused attempt has shown the way to a node to be, with a reserve
-  for (let node = cluster.last ?? 0; !signal.aborted && elapsed() < limit; node++) {
-    const number = ++attempts, age = stopwatch(); // A lease counts from the moment at which its request was sent.
-    const endpoint = cluster.endpoints[node % cluster.endpoints.length], url = `${withoutPassword(endpoint)}/v1/${path}`;
-    const own = new AbortController(); // In Node.js 18, `fetch` warns if a hundred requests have shared a signal.
-    open.add(own);
-    /** @type {OnDial} */
-    const onDial = (socket) => mayOverlap && dialling.add(own) && socket.once("secureConnect", () => {
-      dialling.delete(own);
-      // After a silence, all dials would succeed together. Later ones continue, because their nodes may just be far away.
-      if (!reached) for (const other of dialling) other.abort();
-      reached = {attempt, age: stopwatch()};
-    });
-    const round = Math.ceil(number / cluster.endpoints.length);
-    const request = {...init, ...uncached(init.headers, round), body: JSON.stringify(body), signal: own.signal, endpoint, onDial, onCopy};
-    // The kernel or a proxy can deliver an acquire after the next attempt has been served, or the call has failed.
-    const margin = Math.max(Math.min(Math.max(patience, ARRIVAL_MS), limit - elapsed()), slowness);
-    if (path === "leases" && margin < Infinity) request.headers.set("Lockd-Not-After", `${Math.ceil(Date.now() + (cluster.skew_ms ?? 0) + margin)}`);
-    const expected = body?.lease || path === "openapi.json" ? undefined : cluster.id;
-    if (expected) request.headers.set("Lockd-Cluster", expected);
-    const attempt = (cluster.send ?? send)(url, request, round).then(async (response) => {
-      const {status, ok} = response, time = Number(response.headers?.get("Lockd-Time"));
-      const id = response.headers?.get("Lockd-Cluster") || undefined;
-      if (cluster.endpoints.length === 1) cluster.id ??= id;
-      if (id === cluster.id) cluster.astray = undefined;
-      if (id && expected && id !== expected) {
-        unsent++;
-        await follow(cluster, id, isPending());
-      }
-      // Another cluster knows nothing of the lease, so its reply counts only if it has replaced this one.
-      if (body?.lease && id && cluster.id && id !== cluster.id && 2 * foreign.add(endpoint).size <= new Set(cluster.endpoints).size) {
-        throw new Error("the node belongs to another cluster");
-      }
-      if (time) cluster.skew_ms = time - Date.now();
-      if (status === 408) {
-        const isFirst = !slowness;
-        slowness = time ? 2 * Math.max(margin, age()) : Infinity;
-        if (isFirst && time) return; // The clock is corrected, so the retry needs no pause, which fake timers would not end.
-      }
-      // A holder does not give up its lease because of the limits or the settings of one node or proxy.
-      const isTemporary = status >= 500 || status === 408 || (body?.lease && [404, 421, 429].includes(status));
-      if (isTemporary) throw new Error(messageIn(await response.text()) || `status ${status}`);
-      const json = await response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
-      if (status === 202 && number < attempts) return; // A later attempt has taken over the wait.
-      reply ??= {...json, ok, age, cluster: id};
-      cluster.heard = age;
-      cluster.last = node;
-      cluster.problem = undefined;
-      cluster.unanswered = 0;
-      if (isRenewal) cluster.renewal_ms = age();
-      done.abort();
-    }).catch((error) => {
-      if (own.signal.aborted) return;
-      lastError = error;
-      if (["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code)) unsent++;
-      if (!signal.aborted) cluster.problem = problem = describe(endpoint, error);
-      return cluster.triesOnce ? done.abort() : sleep(100, undefined, {ref});
-    }).finally(() => open.delete(own) && own.abort());
-    if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
-    const usual = number === 1 ? 2 * Math.min(cluster.renewal_ms ?? 0, RETRY_MS) : elapsed() / 4;
-    const overlap = mayOverlap ? Math.max(RETRY_MS, usual, Number(cluster.unanswered) * CONNECT_MS) : Infinity;
-    await wait(attempt, cluster.triesOnce ? limit : Math.min(patience, overlap));
-    // A node that has just completed a handshake is alive, and replies as soon as it has a leader.
-    if (reached) await wait(reached.attempt, REACHED * patience - reached.age());
-  }
-  done.abort();
-  for (const own of open) own.abort();
-  if (body && attempts > unsent) sent.add(body);
-  if (!reply) throw stop?.reason ?? outage(problem, lastError);
-  if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts: attempts + copies - unsent});
-  return reply;
+  return new Call(cluster, {path, body, limit, stop}).run();
 }
 
-/** @type {(result: Promise<unknown>) => Promise<boolean>} */
-const meetsOutage = (result) => result.then(() => false, (error) => error?.code === "unavailable");
+class Call {
+  #cluster;
+  #request;
+  #signal; // aborts when the call is done or stopped
+  #ref; // whether the call's timers keep the process alive
+  #done = new AbortController();
+  #elapsed = stopwatch();
+  #arrival = new ArrivalMargin();
+  #handshakes = new Handshakes();
+  /** @type {Set<Attempt>} A slow attempt stays open, because hanging up would withdraw a wait. */
+  #open = new Set();
+  /** @type {Set<string>} the endpoints at which another cluster has replied to a request for a lease */
+  #foreign = new Set();
+  /** The attempts, those of them that the cluster has surely not seen, and the transport's extra copies. */
+  #count = {attempts: 0, unsent: 0, copies: 0};
+  /** @type {{reply?: any, problem?: string, error?: unknown}} the first final reply, and the last failure */
+  #outcome = {};
 
-/** @type {(cluster: Cluster, limit: number, stop?: AbortSignal) => Promise<boolean>} Sends a read that needs no leader. */
-const isAnswered = async (cluster, limit, stop) => !await meetsOutage(call(cluster, "openapi.json", undefined, limit, stop));
+  /**
+   * @param {Cluster} cluster
+   * @param {{path: string, body: any, limit: number, stop?: AbortSignal}} request
+   */
+  constructor(cluster, request) {
+    this.#cluster = cluster;
+    this.#request = request;
+    this.#signal = AbortSignal.any([this.#done.signal, request.stop ?? this.#done.signal]);
+    setMaxListeners(1000, this.#signal); // Each recent attempt has a timer.
+    this.#ref = !(/** @type {Extras | undefined} */ (cluster.init))?.isDirect;
+  }
 
-/**
- * An acquire leaves a silent node only after seconds, so this first finds a live one with a read.
- * @type {(cluster: Cluster, limit: number, stop?: AbortSignal) => Promise<void>}
- */
-async function findNode(cluster, limit, stop) {
-  if (cluster.endpoints.length > 1) await isAnswered(cluster, limit, stop);
+  async run() {
+    const cluster = this.#cluster;
+    const {path, body} = this.#request;
+    // Reads and renewals do not disturb each other. Any other attempt takes the session away from the previous one.
+    const mayOverlap = !body || path === "leases/renew";
+    const timeout = attemptTimeout(cluster.ttl_ms, body?.poll_ms);
+    const first = cluster.last ?? 0;
+    refreshAddresses(cluster.endpoints);
+    while (!this.#signal.aborted && this.#left() > 0) {
+      const number = ++this.#count.attempts;
+      const attempt = new Attempt(cluster, {path, body, first, number, margin: this.#arrival.next(timeout, this.#left())});
+      attempt.ended = this.#perform(attempt, mayOverlap);
+      if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
+      await this.#waitFor(attempt, nextAttemptDelay(cluster, {mayOverlap, timeout, number, elapsed: this.#elapsed()}));
+      const handshake = this.#handshakes.last;
+      if (handshake) await this.#waitFor(handshake.attempt, delayAfterHandshake(timeout, handshake.age()));
+    }
+    return this.#conclude();
+  }
+
+  #left() {
+    return this.#request.limit - this.#elapsed();
+  }
+
+  /** @type {(attempt: Attempt, ms: number) => Promise<unknown>} */
+  #waitFor(attempt, ms) {
+    return Promise.race([attempt.ended, pause(Math.min(ms, this.#left()), {signal: this.#signal, ref: this.#ref})]);
+  }
+
+  /** @type {(attempt: Attempt, mayOverlap: boolean) => Promise<void>} */
+  async #perform(attempt, mayOverlap) {
+    /** @type {SendOptions} */
+    const init = {...attempt.init, onCopy: () => this.#count.copies++};
+    if (mayOverlap) init.onDial = (socket) => this.#handshakes.monitor(attempt, socket);
+    this.#open.add(attempt);
+    try {
+      const response = await (this.#cluster.send ?? send)(attempt.url, init, attempt.round);
+      await this.#onResponse(attempt, response);
+    } catch (error) {
+      if (!attempt.controller.signal.aborted) await this.#onFailure(attempt, error);
+    } finally {
+      this.#open.delete(attempt);
+      attempt.controller.abort();
+    }
+  }
+
+  /** @type {(attempt: Attempt, response: Response) => Promise<void>} Throws if the attempt has failed. */
+  async #onResponse(attempt, response) {
+    const {status, ok} = response;
+    const nodeTime = Number(response.headers?.get("Lockd-Time"));
+    const id = response.headers?.get("Lockd-Cluster") || undefined;
+    noteCluster(this.#cluster, id);
+    if (id && attempt.expectedId && id !== attempt.expectedId) await this.#onWrongCluster(id);
+    if (id && this.#request.body?.lease) this.#checkClusterOfLease(attempt, id);
+    if (nodeTime) this.#cluster.skew_ms = nodeTime - Date.now();
+    if (status === 408) {
+      const mayRetryAtOnce = this.#arrival.widen({margin: attempt.margin, age: attempt.age(), hasNodeTime: Boolean(nodeTime)});
+      if (mayRetryAtOnce) return;
+    }
+    const json = await readReply(response, Boolean(this.#request.body?.lease));
+    if (status === 202 && attempt.number < this.#count.attempts) return; // A later attempt has taken over the wait.
+    this.#onReply(attempt, {...json, ok, age: attempt.age, cluster: id});
+  }
+
+  /** @param {string} id the cluster that has refused an attempt, which was meant for another */
+  #onWrongCluster(id) {
+    const {body} = this.#request;
+    this.#count.unsent++;
+    const mayBeQueued = Boolean(body?.wait_ms) && (sentBodies.has(body) || this.#count.attempts > this.#count.unsent);
+    return follow(this.#cluster, id, mayBeQueued);
+  }
+
+  /**
+   * Another cluster knows nothing of the lease, so its reply counts only if it has replaced ours at most endpoints.
+   * @type {(attempt: Attempt, id: string) => void}
+   */
+  #checkClusterOfLease(attempt, id) {
+    if (!this.#cluster.id || id === this.#cluster.id) return;
+    this.#foreign.add(attempt.endpoint);
+    if (!isMajority(this.#foreign.size, new Set(this.#cluster.endpoints).size)) throw new Error("the node belongs to another cluster");
+  }
+
+  /** @type {(attempt: Attempt, reply: object) => void} */
+  #onReply(attempt, reply) {
+    this.#outcome.reply ??= reply;
+    Object.assign(this.#cluster, {last: attempt.index, heard: attempt.age, problem: undefined, unanswered: 0});
+    if (this.#request.path === "leases/renew") this.#cluster.renewal_ms = attempt.age();
+    this.#done.abort();
+  }
+
+  /** @type {(attempt: Attempt, error: unknown) => Promise<void>} */
+  async #onFailure(attempt, error) {
+    this.#outcome.error = error;
+    if (isUnsent(error)) this.#count.unsent++;
+    if (!this.#signal.aborted) {
+      this.#outcome.problem = describeFailure(attempt.endpoint, error);
+      this.#cluster.problem = this.#outcome.problem;
+    }
+    if (this.#cluster.triesOnce) this.#done.abort();
+    else await sleep(FAILURE_PAUSE_MS, null, {ref: this.#ref});
+  }
+
+  #conclude() {
+    this.#done.abort();
+    for (const attempt of this.#open) attempt.controller.abort();
+    const {body, stop} = this.#request;
+    const {attempts, unsent, copies} = this.#count;
+    const {reply, problem, error} = this.#outcome;
+    if (body && attempts > unsent) sentBodies.add(body);
+    if (!reply) throw stop?.reason ?? outage(problem, error);
+    if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts: attempts + copies - unsent});
+    return reply;
+  }
 }
 
 // ==== core/clock.mjs ====
-// Measures time.
+// Measures time on this machine, and waits.
 
 let uptimeTickMs = 1000; // The uptime has whole seconds if /proc/uptime is hidden, as with systemd's ProcSubset=pid.
 
@@ -333,32 +476,106 @@ function stopwatch(steady = performance.now(), wall = Date.now(), start = uptime
   };
 }
 
-// ==== core/cluster.mjs ====
-// The types that the modules share.
+/** @type {(ms: number, options: {signal?: AbortSignal, ref?: boolean}) => Promise<unknown>} Sleeps until `ms` pass or the signal aborts. */
+const pause = (ms, options) => sleep(Math.max(0, ms), null, options).catch(() => {});
 
-/** @typedef {(socket: import("node:net").Socket) => unknown} OnDial */
-/** @typedef {{dispatcher?: unknown, endpoint?: string, onDial?: OnDial, onCopy?: () => unknown, isDirect?: boolean}} Extras */
-/** @typedef {RequestInit & Extras & {headers: Headers, signal: AbortSignal}} Attempt */
-/** @typedef {{addresses: import("node:dns").LookupAddress[], age: () => number, error?: unknown, pending?: Promise<unknown>}} Host */
-/** @typedef {(url: string, init: Attempt, round: number, agent?: import("node:https").Agent) => Promise<Response>} Send */
-/** @typedef {{last?: number, problem?: string, unanswered?: number, renewal_ms?: number, queues?: Map<string, Set<AbortController>>}} State */
-/** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit, send?: Send, skew_ms?: number} & State & Identity} Cluster */
-/** @typedef {{id?: string, probe?: Promise<any[]>, triesOnce?: boolean, holds?: number, onFollow?: (id: string) => unknown} & Contact} Identity */
-/** @typedef {{heard?: () => number, astray?: () => number}} Contact the time since the last reply, and since only other clusters reply */
-/** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
-/** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
-/** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
-/** @typedef {(cause: string) => void} Report */
-/** @typedef {{onJeopardy?: () => void, onLost?: Report, onUnreleased?: Report, isUnused?: () => boolean}} Listeners */
+// ==== core/cluster.mjs ====
+// The object that all modules share. It is a plain object, because a user of lockd.mjs writes it as a literal.
+
+/**
+ * @typedef {object} Settings
+ * @property {string[]} endpoints
+ * @property {number} ttl_ms
+ * @property {number} [timeout_ms] how long a call waits for a reply, beyond the wait for a lock
+ * @property {RequestInit} [init] the options of each `fetch`
+ * @property {Send} [send] replaces the transport, for example to add credentials
+ * @property {(id: string) => unknown} [onFollow] called when the client moves to a new cluster
+ * @property {boolean} [triesOnce] if set, a call ends with its first attempt
+ */
+
+/**
+ * What calls learn for later ones. Probes and background retries use a copy, so that they change none of it.
+ * @typedef {object} State
+ * @property {number} [last] the index of the endpoint that replied last, modulo their number
+ * @property {() => number} [heard] the age of the last reply
+ * @property {string} [problem] the last failure since that reply
+ * @property {number} [unanswered] the attempts of reads and renewals since that reply
+ * @property {number} [renewal_ms] how long the last renewal took
+ * @property {number} [skew_ms] how far the nodes' clock is ahead of ours
+ * @property {string} [id] the id of the cluster that the client belongs to
+ * @property {() => number} [astray] the time for which only other clusters have replied
+ * @property {Promise<any[]>} [probe] the cluster id probe that is in flight
+ * @property {number} [holds] the number of locks that the client holds
+ * @property {Map<string, Set<AbortController>>} [queues] the waiters for each set of locks
+ */
+
+/** @typedef {Settings & State} Cluster */
+/** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest the members of an acquire in the HTTP API */
+
+// ==== core/crowds.mjs ====
+// Holds back a crowd of acquires, so that the renewals of holders stay on time.
+
+const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds would leave no time for the holder's renewals.
+const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+const nextCycle = setImmediate; // A test may replace it later, and a fake that never fires would stop every acquire.
+let paced = 0;
+let lastBatch = Promise.resolve();
+
+/** Spreads requests over cycles of the event loop, so that a renewal need not wait for all of them. */
+function pace() {
+  paced++;
+  if (paced % BATCH === 0) lastBatch = lastBatch.then(() => nextCycle());
+  return lastBatch;
+}
+
+/** @param {Set<AbortController>} queue */
+function admitFirstWaiters(queue) {
+  let admitted = 0;
+  for (const turn of queue) {
+    turn.abort("it is its turn");
+    admitted++;
+    if (admitted === WAITERS_MAX) return;
+  }
+}
+
+/**
+ * Runs `request` when few enough earlier ones wait for the same locks, or when `wait_ms` has passed or `cancel` aborts.
+ * @type {<T>(cluster: Cluster, locks: LockRequest, cancel: AbortSignal | undefined, request: () => Promise<T>) => Promise<T>}
+ */
+async function inTurn(cluster, {locks, name, mode, permits, of, wait_ms}, cancel, request) {
+  if (!wait_ms) return request();
+  cluster.queues ??= new Map();
+  const key = JSON.stringify([cluster.endpoints, locks, name, mode, permits, of]);
+  const queue = cluster.queues.get(key) ?? new Set();
+  const turn = new AbortController();
+  queue.add(turn);
+  cluster.queues.set(key, queue);
+  try {
+    if (queue.size > WAITERS_MAX) {
+      const signal = AbortSignal.any([turn.signal, cancel ?? turn.signal]);
+      await pause(wait_ms < 0 ? TIMER_MS_MAX : Math.min(wait_ms, TIMER_MS_MAX), {signal});
+    }
+    return await request();
+  } finally {
+    queue.delete(turn);
+    if (queue.size === 0) cluster.queues.delete(key);
+    admitFirstWaiters(queue);
+  }
+}
 
 // ==== core/errors.mjs ====
-// The errors of the client.
+// Builds errors, and keeps passwords out of their messages.
 
 /** @type {(code: string, message: string, cause?: unknown) => Error} */
 const failure = (code, message, cause) => Object.assign(new Error(message, {cause}), {code});
 
 /** @type {(problem?: string, cause?: unknown) => Error} */
 const outage = (problem, cause) => failure("unavailable", `no lockd node replied in time${problem ? `: ${problem}` : ""}`, cause);
+
+/** @type {(result: Promise<unknown>) => Promise<boolean>} */
+const meetsOutage = (result) => result.then(() => false, (error) => error?.code === "unavailable");
 
 /** @type {(endpoint: string) => string} Errors and warnings quote URLs. */
 const withoutPassword = (endpoint) => String(endpoint).replace(/^(https?:\/\/)[^/?#\\]*@/, "$1");
@@ -369,18 +586,32 @@ function refusePasswords(endpoints) {
   if (hasPassword) throw failure("invalid", "an endpoint cannot contain a user name or password; use a certificate or an access token");
 }
 
+/** @type {(endpoint: string, error: any) => string} Names the endpoint once, although the message of a failed connect repeats it. */
+function describeFailure(endpoint, error) {
+  const {message, code} = error.cause ?? error;
+  const shown = withoutPassword(endpoint);
+  const host = shown.split("/")[2];
+  return `${shown}: ${String(message || code || error.message).replace(` ${host}`, "")}`;
+}
+
 // ==== core/guards.mjs ====
-// Runs code under a lock.
+// The guards: they run code under a lock, and release the lock when that code has finished.
 
 /**
  * Awaits the result of guarded code. If that is an array, the promises in it are part of the work.
  * @type {<T>(result: T) => Promise<Awaited<T>>}
  */
 async function finish(result) {
-  const value = await result, promises = /** @type {unknown[]} */ ([]);
+  const value = await result;
+  if (!Array.isArray(value)) return value;
+  /** @type {unknown[]} */
+  const promises = [];
   // This runs no code of a subclass. `filter` would call its constructor.
-  if (Array.isArray(value)) Array.prototype.forEach.call(value, (each) => types.isPromise(each) && promises.push(each));
-  if (promises.length > 0) await Promise.allSettled(promises).then(() => Promise.all(promises));
+  Array.prototype.forEach.call(value, (each) => {
+    if (types.isPromise(each)) promises.push(each);
+  });
+  await Promise.allSettled(promises);
+  await Promise.all(promises);
   return value;
 }
 
@@ -409,179 +640,364 @@ async function withLock(cluster, request, work, cancel) {
   return guard(lock, () => work({token: lock.token, signal: lock.signal, held: lock.held}));
 }
 
-// ==== core/identity.mjs ====
-// Decides which cluster the client belongs to.
+// ==== core/handshakes.mjs ====
+// Limits the TLS handshakes that the overlapping attempts of one call cost.
 
+class Handshakes {
+  /** @type {{attempt: Attempt, age: () => number} | undefined} the last one that has completed */
+  last;
+  /** @type {Set<Attempt>} */
+  #dialling = new Set();
+
+  /** @type {(attempt: Attempt, socket: import("node:events").EventEmitter) => void} */
+  monitor(attempt, socket) {
+    this.#dialling.add(attempt);
+    socket.once("secureConnect", () => {
+      this.#dialling.delete(attempt);
+      // After a silence, all dials would succeed together. Later ones continue, because their nodes may just be far away.
+      if (!this.last) {
+        for (const other of this.#dialling) other.controller.abort();
+      }
+      this.last = {attempt, age: stopwatch()};
+    });
+  }
+}
+
+// ==== core/identity.mjs ====
+// Decides which cluster the client belongs to, and when it follows a new one. Two clusters would grant the same lock.
+// See "Which cluster" in docs/reference/protocol.md.
+
+/** @typedef {({cluster?: string} | undefined)[]} ProbeReplies the reply of each endpoint, or undefined if it is dead or slow */
+
+const PROBE_PATH = "openapi.json"; // a read that needs no leader
 const PROBE_MS = 250; // how long the other endpoints have to name their cluster after the first
 const FOLLOW_MS = 60_000; // until a client that has reason to doubt follows a new cluster
 
+/** @type {(count: number, total: number) => boolean} */
+const isMajority = (count, total) => 2 * count > total;
+
 /**
- * Asks all endpoints at once. Returns the reply of each, or undefined if it is dead or slow.
- * @type {(cluster: Cluster) => Promise<({cluster?: string} | undefined)[]>}
+ * Returns the only cluster that may serve a request. A probe names none, so it never leads to `follow` and another probe.
+ * @type {(cluster: Cluster, path: string, body: any) => string | undefined}
  */
-function probe(cluster) {
-  const done = new AbortController(), elapsed = stopwatch(), limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
-  let /** @type {NodeJS.Timeout | undefined} */ timer;
-  return cluster.probe ??= Promise.all(cluster.endpoints.map(async (endpoint) => {
-    const reply = await call({...cluster, endpoints: [endpoint], triesOnce: true}, "openapi.json", undefined, limit, done.signal)
-      .catch((error) => (error?.attempts ? {} : undefined));
-    if (reply) timer ??= setTimeout(() => done.abort(), Math.max(PROBE_MS, elapsed()));
-    return reply;
-  })).finally(() => {
-    clearTimeout(timer);
-    cluster.probe = undefined;
-  });
+const expectedCluster = (cluster, path, body) => (body?.lease || path === PROBE_PATH ? undefined : cluster.id);
+
+/** @type {(cluster: Cluster, id?: string) => void} Takes note of the id in a response. */
+function noteCluster(cluster, id) {
+  if (cluster.endpoints.length === 1) cluster.id ??= id;
+  if (id === cluster.id) cluster.astray = undefined;
 }
 
 /**
- * Compares the cluster ids of the endpoints, and chooses a live one. `seen` is the id in another reply.
+ * Returns the cluster that the endpoints name, if any, and throws if they name several. `seen` is the id in another reply.
+ * @type {(endpoints: string[], replies: ProbeReplies, seen?: string) => string | undefined}
+ */
+function commonCluster(endpoints, replies, seen) {
+  const [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
+  if (!other) return id;
+  const members = replies.flatMap((reply, index) => (reply?.cluster ? `${withoutPassword(endpoints[index])} is in cluster ${reply.cluster}` : []));
+  throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; `
+    + "give endpoints of one cluster only");
+}
+
+/**
+ * Returns whether the client is free to leave its cluster. A wait that may be queued there could be behind a holder, who
+ * still works if an address only leads astray. `astrayMs` is the time for which only other clusters have replied.
+ * @type {(client: {holds?: number, mayBeQueued: boolean, astrayMs: number}) => boolean}
+ */
+function mayLeaveCluster({holds, mayBeQueued, astrayMs}) {
+  return !holds && (!mayBeQueued || astrayMs > FOLLOW_MS);
+}
+
+/** @type {(id: string, replies: ProbeReplies, astrayMs: number) => boolean} Returns whether the cluster `id` has replaced ours. */
+function isReplacement(id, replies, astrayMs) {
+  const named = replies.flatMap((reply) => reply?.cluster ?? []);
+  if (named.some((each) => each !== id)) return false;
+  return isMajority(named.length, replies.length) || astrayMs > FOLLOW_MS;
+}
+
+/** @type {(cluster: Cluster) => Promise<ProbeReplies>} */
+async function askAllEndpoints(cluster) {
+  const done = new AbortController();
+  const elapsed = stopwatch();
+  const limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
+  /** @type {NodeJS.Timeout | undefined} */
+  let timer;
+  const replies = await Promise.all(cluster.endpoints.map(async (endpoint) => {
+    const reply = await call({...cluster, endpoints: [endpoint], triesOnce: true}, PROBE_PATH, undefined, limit, done.signal)
+      .catch((error) => (error?.attempts ? {} : undefined)); // A refusal shows that the endpoint is alive.
+    if (reply) timer ??= setTimeout(() => done.abort(), Math.max(PROBE_MS, elapsed()));
+    return reply;
+  }));
+  clearTimeout(timer);
+  return replies;
+}
+
+/** @type {(cluster: Cluster) => Promise<ProbeReplies>} Asks all endpoints for their cluster id. Concurrent callers share one probe. */
+function probeEndpoints(cluster) {
+  cluster.probe ??= askAllEndpoints(cluster).finally(() => {
+    cluster.probe = undefined;
+  });
+  return cluster.probe;
+}
+
+/**
+ * Compares the cluster ids of a new client's endpoints, and chooses a live one. `seen` is the id in another reply.
  * @type {(cluster: Cluster, cancel?: AbortSignal, seen?: string) => Promise<void>}
  */
 async function identify(cluster, cancel, seen) {
   if (cluster.endpoints.length === 1 || cluster.id || (cluster.last !== undefined && !seen)) return;
   cancel?.throwIfAborted();
-  const asked = probe(cluster);
-  if (cancel) await Promise.race([asked, sleep(CONFIRM_MS, null, {signal: AbortSignal.any([cancel]), ref: false}).catch(() => {})]);
+  const probe = probeEndpoints(cluster);
+  if (cancel) await Promise.race([probe, pause(CONFIRM_MS, {signal: AbortSignal.any([cancel]), ref: false})]);
   cancel?.throwIfAborted();
-  const replies = await asked, [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
-  if (other) {
-    const members = replies.flatMap((reply, node) => (reply?.cluster ? `${withoutPassword(cluster.endpoints[node])} is in cluster ${reply.cluster}` : []));
-    throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; `
-      + "give endpoints of one cluster only");
-  }
+  const replies = await probe;
+  const id = commonCluster(cluster.endpoints, replies, seen);
   cluster.id ??= id;
   const first = replies.findIndex((reply) => reply && reply.cluster === id);
   if (first >= 0) cluster.last ??= first;
 }
 
 /**
- * Moves to the cluster `id` if it has replaced the known one. See "Which cluster" in docs/reference/protocol.md.
- * @type {(cluster: Cluster, id: string, isPending: boolean) => Promise<void>}
+ * Moves to the cluster `id`, which has refused a request, if it has replaced the known one.
+ * @type {(cluster: Cluster, id: string, mayBeQueued: boolean) => Promise<void>}
  */
-async function follow(cluster, id, isPending) {
-  const isOverdue = (cluster.astray ??= stopwatch())() > FOLLOW_MS;
-  const mayMove = () => !cluster.holds && (isOverdue || !isPending) && cluster.id !== id;
-  const ids = mayMove() ? (await probe(cluster)).flatMap((reply) => reply?.cluster ?? []) : [];
-  if (!mayMove() || ids.some((each) => each !== id) || (!isOverdue && 2 * ids.length <= cluster.endpoints.length)) return;
-  Object.assign(cluster, {id, astray: undefined}).onFollow?.(id);
+async function follow(cluster, id, mayBeQueued) {
+  cluster.astray ??= stopwatch();
+  const astrayMs = cluster.astray();
+  const mayMove = () => cluster.id !== id && mayLeaveCluster({holds: cluster.holds, mayBeQueued, astrayMs});
+  if (!mayMove()) return;
+  const replies = await probeEndpoints(cluster);
+  // Meanwhile, another call may have got a lock or moved.
+  if (!mayMove() || !isReplacement(id, replies, astrayMs)) return;
+  cluster.id = id;
+  cluster.astray = undefined;
+  cluster.onFollow?.(id);
 }
 
 // ==== core/lease.mjs ====
-// Holds and renews a lease.
+// Holds a granted lock: renews its lease, reports its loss, and releases it.
+
+/** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
+/** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
+/** @typedef {(cause: string) => void} Report */
+/** @typedef {{onJeopardy?: () => void, onLost?: Report, onUnreleased?: Report, isUnused?: () => boolean}} Listeners */
 
 /**
  * Acquires a lock, and renews it until `release`, which throws the code "lost" if the lock was lost before.
  * @type {(cluster: Cluster, request: LockRequest, cancel?: AbortSignal, listeners?: Listeners) => Promise<Hold>}
  */
-async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnreleased, isUnused} = {}) {
-  const {wait_ms = 0} = request, waited = stopwatch(), ended = new AbortController();
-  refusePasswords(cluster.endpoints.map(cluster.send || /** @type {Extras} */ (cluster.init)?.dispatcher ? withoutPassword : String));
+async function hold(cluster, request, cancel, listeners = {}) {
+  const waited = stopwatch();
+  checkAcquire(cluster, request);
+  const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel));
+  const lease = new Lease(cluster, request, grant, listeners);
+  const {token, fence_floor: fenceFloor, previous} = grant;
+  return {token, fenceFloor, previous, signal: lease.signal, held: () => lease.held(), release: () => lease.release()};
+}
+
+/** @type {(cluster: Cluster, request: LockRequest) => void} */
+function checkAcquire(cluster, request) {
+  const {wait_ms = 0} = request;
+  const needsFetch = !cluster.send && !(/** @type {Extras | undefined} */ (cluster.init))?.dispatcher;
+  refusePasswords(cluster.endpoints.map(needsFetch ? String : withoutPassword));
   if (!(cluster.ttl_ms > 0)) throw new TypeError("cluster.ttl_ms must be a positive number, such as 10000");
   if ("ttl_ms" in request || "secret" in request) throw new TypeError("omit ttl_ms and secret; set cluster.ttl_ms");
   if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");
-  const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel)), {lease} = grant;
-  cluster.holds = (cluster.holds ?? 0) + 1;
-  ended.signal.addEventListener("abort", () => (cluster.holds = Number(cluster.holds) - 1));
-  const left = () => USABLE * grant.ttl_ms - grant.age();
-  const lose = (/** @type {string | Error} */ cause) => {
-    if (ended.signal.aborted) return;
-    ended.abort(failure("lost", "the lock was lost", cause));
-    onLost?.(typeof cause === "string" ? cause : cause.message);
-  };
-  const held = () => {
-    if (!(left() > 0)) lose(grant.ttl_ms < cluster.ttl_ms ? "the maximum hold time has passed" : "the lease has expired");
-    return !ended.signal.aborted;
-  };
-  (async () => {
-    for (;;) {
-      await sleep(Math.max(0, Math.min(cluster.ttl_ms / 4 - grant.age(), left() + 2)), null, {signal: ended.signal});
-      if (!held()) return;
-      const warning = setTimeout(() => held() && onJeopardy?.(), left() / 2);
-      const renewal = await call(cluster, "leases/renew", {lease}, left(), ended.signal).finally(() => clearTimeout(warning));
-      if (held()) Object.assign(grant, renewal);
-    }
-  })().catch(lose);
+}
 
-  let isComplete = false; // A second release must not report a loss, because it could overtake the first.
-  const release = async () => {
-    const wasHeld = held();
-    isComplete ||= wasHeld;
-    ended.abort(failure("lost", "the lock was lost", "it was released"));
-    // After a 410, the cluster knows how the lease has ended, and a plain release confirms a revocation.
-    const use = isUnused?.() ? "unused" : isComplete || ended.signal.reason.cause?.code === "lost" ? undefined : "lost";
-    if (use === "lost" && grant.ttl_ms < cluster.ttl_ms) {
-      // The cluster ends the hold first, so that the next holder is told "max_hold". That leaves the lease's session.
-      sleep(Math.min((1 - USABLE) * grant.ttl_ms + Number(request.max_hold_ms) / 50 + CONFIRM_MS, cluster.ttl_ms), null, {ref: false})
-        .then(() => giveBack(cluster, request, grant, use)).catch(() => {});
-      throw ended.signal.reason;
+/** A lease ends once: by a loss or by its release. Its signal then aborts. */
+class Lease {
+  #ended = new AbortController();
+  signal = this.#ended.signal;
+  #cluster;
+  #request;
+  #grant; // with the `age` and `ttl_ms` of the last renewal
+  #listeners;
+  #isComplete = false; // whether it was held until its first release. A second one must not report a loss, because it could overtake.
+
+  /**
+   * @param {Cluster} cluster
+   * @param {LockRequest} request
+   * @param {Grant} grant
+   * @param {Listeners} listeners
+   */
+  constructor(cluster, request, grant, listeners) {
+    this.#cluster = cluster;
+    this.#request = request;
+    this.#grant = grant;
+    this.#listeners = listeners;
+    cluster.holds = (cluster.holds ?? 0) + 1;
+    this.#renewUntilEnd().catch((error) => this.#lose(error));
+  }
+
+  held() {
+    const hasTime = this.#left() > 0;
+    if (!hasTime) this.#lose(this.#isNearMaxHold() ? "the maximum hold time has passed" : "the lease has expired");
+    return !this.signal.aborted;
+  }
+
+  async release() {
+    const wasHeld = this.held();
+    this.#isComplete ||= wasHeld;
+    this.#end("it was released");
+    const use = this.#use();
+    if (use === "lost" && this.#isNearMaxHold()) {
+      this.#giveBackAfterMaxHold().catch(() => {});
+      throw this.signal.reason;
     }
-    const error = await new Promise((resolve) => {
-      const timer = setTimeout(() => resolve(outage(cluster.problem)), Math.min(cluster.timeout_ms ?? Infinity, RELEASE_MS));
-      giveBack(cluster, request, grant, use).then(resolve, resolve).finally(() => clearTimeout(timer));
-    });
-    if (!wasHeld) throw ended.signal.reason;
-    if (!error.ok && error.code !== "lost") onUnreleased?.(error.message);
-    // A repeated release also gets "lost" if the first attempt has succeeded.
-    if (error.code !== "lost" || error.attempts > 1) return;
-    onLost?.(error.message);
+    const error = await this.#giveBackWithinTimeout(use);
+    if (!wasHeld) throw this.signal.reason;
+    if (!error) return;
+    if (error.code !== "lost") {
+      this.#listeners.onUnreleased?.(error.message);
+      return;
+    }
+    if (error.attempts > 1) return; // A repeated release also gets "lost" if the first attempt has succeeded.
+    this.#listeners.onLost?.(error.message);
     throw error;
-  };
-  return {token: grant.token, fenceFloor: grant.fence_floor, previous: grant.previous, signal: ended.signal, held, release};
+  }
+
+  #left() {
+    return usableTime(this.#grant.ttl_ms) - this.#grant.age();
+  }
+
+  /** The cluster grants less than the TTL only if the maximum hold ends earlier. */
+  #isNearMaxHold() {
+    return this.#grant.ttl_ms < this.#cluster.ttl_ms;
+  }
+
+  async #renewUntilEnd() {
+    const {signal} = this;
+    const {lease} = this.#grant;
+    const {onJeopardy} = this.#listeners;
+    for (;;) {
+      const untilRenewal = this.#cluster.ttl_ms / 4 - this.#grant.age();
+      const untilExpiry = this.#left() + 2; // A timer can end early.
+      await sleep(Math.max(0, Math.min(untilRenewal, untilExpiry)), null, {signal});
+      if (!this.held()) return;
+      const warning = setTimeout(() => {
+        if (this.held()) onJeopardy?.();
+      }, this.#left() / 2);
+      const renewal = await call(this.#cluster, "leases/renew", {lease}, this.#left(), signal).finally(() => clearTimeout(warning));
+      if (this.held()) Object.assign(this.#grant, renewal);
+    }
+  }
+
+  /** @param {string | Error} cause */
+  #end(cause) {
+    if (this.signal.aborted) return;
+    this.#cluster.holds = Number(this.#cluster.holds) - 1;
+    this.#ended.abort(failure("lost", "the lock was lost", cause));
+  }
+
+  /** @param {string | Error} cause */
+  #lose(cause) {
+    if (this.signal.aborted) return;
+    this.#end(cause);
+    this.#listeners.onLost?.(typeof cause === "string" ? cause : cause.message);
+  }
+
+  /** @returns {Use} */
+  #use() {
+    if (this.#listeners.isUnused?.()) return "unused";
+    // After a 410, the cluster knows how the lease has ended, and a plain release confirms a revocation.
+    const isEndedByCluster = this.signal.reason.cause?.code === "lost";
+    return this.#isComplete || isEndedByCluster ? undefined : "lost";
+  }
+
+  /** Lets the cluster end the hold first, so that the next holder learns of "max_hold". That leaves the lease's session to end. */
+  async #giveBackAfterMaxHold() {
+    const {ttl_ms} = this.#grant;
+    const untilEnd = ttl_ms - usableTime(ttl_ms) + Number(this.#request.max_hold_ms) / 50 + CONFIRM_MS;
+    await pause(Math.min(untilEnd, this.#cluster.ttl_ms), {ref: false});
+    await giveBack(this.#cluster, this.#request, this.#grant, "lost");
+  }
+
+  /** @type {(use: Use) => Promise<any>} Returns the error, if any. After the timeout, the release continues in the background. */
+  #giveBackWithinTimeout(use) {
+    const cluster = this.#cluster;
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => resolve(outage(cluster.problem)), Math.min(cluster.timeout_ms ?? Infinity, RELEASE_MS));
+      giveBack(cluster, this.#request, this.#grant, use).then(() => resolve(undefined), resolve).finally(() => clearTimeout(timer));
+    });
+  }
 }
 
 // ==== core/release.mjs ====
-// Gives a lease back.
+// Gives back a lease, or whatever a failed request may have got. During an outage, it retries in the background.
 
+/** @typedef {(cluster: Cluster, limit: number) => Promise<any>} Operation */
+/** @typedef {"unused" | "lost" | undefined} Use whether the work has not started, or has been cut short */
+
+const UNDO_MS = 1000; // how long a failed acquire waits for its withdrawal, because the program may exit next
 const RELEASE_MS = 10_000; // how long the retries of a release keep the process alive
 const BACKGROUND_MS = 3000; // between later retries
 const FETCH_EVERY = 5; // of those retries. After an abort, `fetch` or a dispatcher can keep the process alive for 10 s.
 const OUTAGE_MS = 600_000; // how long they continue if the TTL is shorter, because a lease does not age during an outage
 
-/** @type {WeakMap<string[], {tick: number, result: Promise<unknown>}>} for each list of endpoints, the first retry of a round */
-const probes = new WeakMap();
+/** @type {WeakMap<string[], {tick: number, result: Promise<unknown>}>} for each list of endpoints, the first retry of a tick */
+const firstRetries = new WeakMap();
+
+/** @type {(cluster: Cluster, operation: Operation, tick: number) => Promise<boolean>} Returns whether another retry is needed. */
+async function retryInBackground(cluster, operation, tick) {
+  const isDirect = tick % FETCH_EVERY !== 0;
+  /** @type {RequestInit & Extras} */
+  const init = {...cluster.init, isDirect};
+  if (isDirect && init.dispatcher) return true;
+  // While the outage lasts, a direct tick sends only one request. The other ticks let none starve.
+  const first = firstRetries.get(cluster.endpoints);
+  if (isDirect && first?.tick === tick && await meetsOutage(first.result)) return true;
+  const result = operation({...cluster, init, last: isDirect ? tick : tick / FETCH_EVERY}, RELEASE_MS / 4);
+  if (first?.tick !== tick) firstRetries.set(cluster.endpoints, {tick, result});
+  return meetsOutage(result);
+}
 
 /**
- * Repeats `attempt` during an outage, for `total` milliseconds. After RELEASE_MS or the TTL, the result is the code
+ * Repeats `operation` during an outage, for `total` milliseconds. After RELEASE_MS or the TTL, the result is the code
  * "unavailable", and the retries continue without keeping the process alive.
- * @type {(cluster: Cluster, total: number, attempt: (cluster: Cluster, limit: number) => Promise<any>) => Promise<any>}
+ * @type {(cluster: Cluster, total: number, operation: Operation) => Promise<any>}
  */
-function persist(cluster, total, attempt) {
-  const elapsed = stopwatch(), first = attempt(cluster, Math.min(total, cluster.ttl_ms, RELEASE_MS));
-  (async () => {
-    for (let result = first; await meetsOutage(result);) {
+function persist(cluster, total, operation) {
+  const elapsed = stopwatch();
+  const result = operation(cluster, Math.min(total, cluster.ttl_ms, RELEASE_MS));
+  meetsOutage(result).then(async (needsRetry) => {
+    while (needsRetry) {
       // The retries of all requests start together. Otherwise one of them could always be in flight.
-      const now = performance.now(), tick = Math.floor(now / BACKGROUND_MS) + 1;
-      await sleep(tick * BACKGROUND_MS - now, null, {ref: false});
-      if (elapsed() >= total) return;
-      const isDirect = tick % FETCH_EVERY !== 0, /** @type {RequestInit & Extras} */ init = {...cluster.init, isDirect};
-      if (isDirect && init.dispatcher) continue;
-      // While the outage lasts, a direct round sends only one request. The other rounds let none starve.
-      const probe = probes.get(cluster.endpoints), isFirst = probe?.tick !== tick;
-      if (isDirect && probe && !isFirst && await meetsOutage(probe.result)) continue;
-      result = attempt({...cluster, init, last: isDirect ? tick : tick / FETCH_EVERY}, RELEASE_MS / 4);
-      if (isFirst) probes.set(cluster.endpoints, {tick, result});
+      const now = performance.now();
+      const tick = Math.floor(now / BACKGROUND_MS) + 1;
+      await pause(tick * BACKGROUND_MS - now, {ref: false});
+      needsRetry = elapsed() < total && await retryInBackground(cluster, operation, tick);
     }
-  })();
-  return first;
+  });
+  return result;
 }
 
 /**
  * Releases a lease. If it is unused, its `at_least_ms` is waived, and the next holder still learns of an earlier crash.
  * If it is lost, it ends as if it had expired. An older node refuses that, and the lease is then left to expire.
- * @type {(cluster: Cluster, request: LockRequest, grant: {lease: string, previous: string}, use?: "unused" | "lost") => Promise<any>}
+ * @type {(cluster: Cluster, request: LockRequest, grant: Grant, use: Use) => Promise<any>}
  */
 function giveBack(cluster, request, {lease, previous}, use) {
-  const release = (/** @type {object} */ flag) =>
-    persist(cluster, Math.max(cluster.ttl_ms, OUTAGE_MS), (nodes, limit) => call(nodes, "leases/release", {lease, ...flag}, limit));
+  const total = Math.max(cluster.ttl_ms, OUTAGE_MS);
+  const release = (flag = {}) => persist(cluster, total, (nodes, limit) => call(nodes, "leases/release", {lease, ...flag}, limit));
   if (use === "lost") return release({lost: true});
-  if (!use || (!request.at_least_ms && previous === "released")) return release({});
+  if (!use || (!request.at_least_ms && previous === "released")) return release();
   // An older node refuses the flag.
-  return release({unused: true}).catch((error) => (error?.code === "invalid" ? release({}) : Promise.reject(error)));
+  return release({unused: true}).catch((error) => (error?.code === "invalid" ? release() : Promise.reject(error)));
+}
+
+/**
+ * An acquire leaves a silent node only after seconds, so this finds a live one with a read. Returns false if none replies.
+ * @type {(cluster: Cluster, limit: number) => Promise<boolean>}
+ */
+async function findLiveNode(cluster, limit) {
+  return !await meetsOutage(call(cluster, PROBE_PATH, undefined, limit));
 }
 
 /**
  * Ends a request. An attempt without a reply may have got the lock, and a retry finds that lease.
- * @type {(cluster: Cluster, body: LockRequest, grant?: {lease: string, previous: string}) => Promise<void>}
+ * @type {(cluster: Cluster, body: LockRequest, grant?: Grant) => Promise<void>}
  */
 async function undo(cluster, body, grant) {
   if (grant) return giveBack(cluster, body, grant, "unused");
@@ -589,8 +1005,9 @@ async function undo(cluster, body, grant) {
   // itself, so it does not continue for as long as a release.
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
   const total = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
-  if (hasDelay || total > CONFIRM_MS) await findNode(cluster, 0.75 * UNDO_MS);
-  else if (!await isAnswered(cluster, total)) return; // A retry whose reply is lost would only renew the lease.
+  const expiresSoon = !hasDelay && total <= CONFIRM_MS;
+  if (expiresSoon && !await findLiveNode(cluster, total)) return; // A retry whose reply is lost would only renew the lease.
+  if (!expiresSoon && cluster.endpoints.length > 1) await findLiveNode(cluster, 0.75 * UNDO_MS);
   await persist(cluster, total, async (nodes, limit) => {
     // A slower attempt may arrive after the release. Unlike a try, a wait is always withdrawn when its connection closes.
     const found = await call(nodes, "leases", {...body, wait_ms: hasDelay ? 1 : 0, poll_ms: undefined}, limit);
@@ -598,51 +1015,133 @@ async function undo(cluster, body, grant) {
   });
 }
 
+// ==== core/schedule.mjs ====
+// Decides which endpoint gets the next attempt of a call, and how long the pause between attempts is. It does no I/O.
+//
+//   failed attempt     |--x  FAILURE_PAUSE_MS  |-- next attempt
+//   silent attempt     |------------------------------------- stays open
+//                         nextAttemptDelay     |-- next attempt
+
+const CONFIRM_MS = 10_000; // how long a caller that vanishes during its wait can block the lock
+const FAILURE_PAUSE_MS = 100; // between an attempt that has failed and the next one
+const OVERLAP_MS = 500; // Behind a load balancer, several attempts in a row can reach one frozen node.
+const CONNECT_MS = 100; // Each overlapping attempt opens a connection. A TLS handshake can take this long on a busy machine.
+const REACHED = 0.6; // The part of an attempt's timeout that follows a handshake. The node may be cut off from the others.
+
+/**
+ * The endpoints take turns, starting with the one at `first`. A round tries each once. Attempts and rounds count from 1.
+ * @type {(count: number, first: number, number: number) => {index: number, round: number}}
+ */
+function chooseEndpoint(count, first, number) {
+  return {index: (first + number - 1) % count, round: Math.ceil(number / count)};
+}
+
+/** @type {(ttlMs: number, pollMs?: number) => number} Returns the longest time that an attempt has before the next one starts. */
+function attemptTimeout(ttlMs, pollMs) {
+  return pollMs ? 2 * pollMs : Math.min(ttlMs / 5, 0.4 * CONFIRM_MS);
+}
+
+/**
+ * Returns how long a silent attempt delays the next one. `elapsed` is the age of the call.
+ * @type {(cluster: Cluster, call: {mayOverlap: boolean, timeout: number, number: number, elapsed: number}) => number}
+ */
+function nextAttemptDelay({triesOnce, renewal_ms = 0, unanswered = 0}, {mayOverlap, timeout, number, elapsed}) {
+  if (triesOnce) return Infinity;
+  if (!mayOverlap) return timeout;
+  const usual = number === 1 ? 2 * Math.min(renewal_ms, OVERLAP_MS) : elapsed / 4;
+  return Math.min(timeout, Math.max(OVERLAP_MS, usual, unanswered * CONNECT_MS));
+}
+
+/** @type {(timeout: number, handshakeAge: number) => number} A node that has just completed a handshake replies once it has a leader. */
+const delayAfterHandshake = (timeout, handshakeAge) => REACHED * timeout - handshakeAge;
+
 // ==== core/transport.mjs ====
-// Sends one attempt.
+// Carries one HTTP request: through `fetch`, through the user's dispatcher, or over a connection of our own.
+
+/**
+ * @typedef {object} Extras
+ * @property {any} [dispatcher] an Agent of undici
+ * @property {string} [endpoint] the endpoint with its password, which the URL lacks
+ * @property {boolean} [isDirect] if set, the request bypasses `fetch` and does not keep the process alive
+ * @property {(socket: import("node:net").Socket) => unknown} [onDial] called when the TLS agent opens a connection
+ * @property {() => unknown} [onCopy] called when the request is sent a second time
+ */
+/** @typedef {RequestInit & Extras & {headers: Headers, signal: AbortSignal}} SendOptions */
+/** @typedef {(url: string, init: SendOptions, round: number, agent?: https.Agent) => Promise<Response>} Send */
 
 /** @type {(status: number, content: string, headers?: Record<string, string>) => Response} */
-const toResponse = (status, content, {"lockd-time": time = "", "lockd-cluster": id = ""} = {}) =>
-  new Response(content || null, {status, headers: {"Lockd-Time": time, "Lockd-Cluster": id}});
+function toResponse(status, content, {"lockd-time": time = "", "lockd-cluster": id = ""} = {}) {
+  return new Response(content || null, {status, headers: {"Lockd-Time": time, "Lockd-Cluster": id}});
+}
 
 /**
  * Like `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
- * @type {(url: string, init: Attempt, address?: string) => Promise<Response>}
+ * @type {(url: string, init: SendOptions, address?: string) => Promise<Response>}
  */
 async function dispatch(url, init, address) {
-  const {dispatcher, method, headers, body, signal} = /** @type {any} */ (init);
+  const {dispatcher, method, body, signal} = init;
   if (!dispatcher?.request) return fetch(url, init);
-  const target = new URL(url), all = {...Object.fromEntries(headers), ...(address && {host: target.host})};
-  if (address) target.hostname = address.includes(":") ? `[${address}]` : address;
-  const request = {origin: target.origin, path: target.pathname + target.search, method, headers: all, body, signal};
-  const response = await dispatcher.request(request), status = response.statusCode, content = await response.body.text();
+  const target = new URL(url);
+  const headers = Object.fromEntries(init.headers);
+  if (address) {
+    headers.host = target.host;
+    target.hostname = address.includes(":") ? `[${address}]` : address;
+  }
+  const response = await dispatcher.request({origin: target.origin, path: target.pathname + target.search, method, headers, body, signal});
+  const status = response.statusCode;
+  const content = await response.body.text();
   return status >= 300 && status < 400 ? fetch(url, init) : toResponse(status, content, response.headers);
 }
 
 /**
- * Sends an attempt without `fetch`, which can neither be given an address nor report a handshake.
- * @type {(url: string, init: Attempt, address?: string, agent?: https.Agent) => Promise<Response>}
+ * Sends a request without `fetch`, which can neither be given an address nor report a handshake.
+ * @type {(url: string, init: SendOptions, agent?: https.Agent, address?: string) => Promise<Response>}
  */
-async function sendDirectly(url, init, address, agent) {
-  const {dispatcher, method, headers, body, signal} = /** @type {any} */ (init), {protocol, host, hostname} = new URL(url);
-  if (dispatcher) return dispatch(url, init, address ?? hosts.get(hostname)?.addresses[0].address);
+async function sendDirectly(url, init, agent, address) {
+  const {protocol, host, hostname} = new URL(url);
+  if (init.dispatcher) return dispatch(url, init, address ?? knownAddresses(hostname)[0]?.address);
   const {auth} = urlToHttpOptions(new URL(init.endpoint ?? url));
   // An abort just after the reply would still close the connection, which the next request needs.
-  const pending = new AbortController(), abort = () => pending.abort();
-  signal.throwIfAborted();
-  signal.addEventListener("abort", abort);
-  const options = {...(address && {hostname: address}), method, headers: {...Object.fromEntries(headers), host}, lookup, auth};
+  const untilReply = new AbortController();
+  const abort = () => untilReply.abort();
+  init.signal.throwIfAborted();
+  init.signal.addEventListener("abort", abort);
+  const headers = {...Object.fromEntries(init.headers), host};
+  /** @type {https.RequestOptions} */
+  const options = {method: init.method, headers, auth, lookup: lookUpForSocket, signal: untilReply.signal, agent: agent ?? false};
+  if (address) options.hostname = address;
   const response = await new Promise((resolve, reject) => {
-    const request = (protocol === "https:" ? https : http).request(url, {...options, signal: pending.signal, agent: agent ?? false}, resolve);
-    if (agent) request.on("socket", (socket) => request.reusedSocket || init.onDial?.(socket));
-    else if (init.isDirect) request.on("socket", (socket) => socket.unref());
-    request.on("error", reject).end(body);
+    const request = (protocol === "https:" ? https : http).request(url, options, resolve);
+    request.on("socket", (socket) => {
+      if (agent && !request.reusedSocket) init.onDial?.(socket);
+      if (!agent && init.isDirect) socket.unref();
+    });
+    request.on("error", reject);
+    request.end(init.body);
   });
-  const status = response.statusCode, content = await text(response);
-  signal.removeEventListener("abort", abort);
+  const status = response.statusCode;
+  const content = await text(response);
+  init.signal.removeEventListener("abort", abort);
   // The program's `fetch` may add credentials, so only its refusal is final.
   if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname}`);
   return toResponse(status, content, response.headers);
+}
+
+/**
+ * Sends a request by name, and also to a known address if the look-up stalls. Only a success of the copy counts.
+ * @type {(url: string, init: SendOptions, name: string) => Promise<Response>}
+ */
+function sendWithCopy(url, init, name) {
+  const first = dispatch(url, init);
+  const sendCopy = async () => {
+    await sleep(LOOKUP_MS, null, {signal: init.signal});
+    const {isStale} = await lookUp(name);
+    if (!isStale) return first;
+    init.onCopy?.();
+    const response = await sendDirectly(url, init);
+    return response.ok ? response : first;
+  };
+  return Promise.any([first, sendCopy()]).catch(() => first);
 }
 
 /**
@@ -653,23 +1152,18 @@ async function sendDirectly(url, init, address, agent) {
  */
 async function send(url, init, round, agent) {
   if (init.isDirect && !agent) return sendDirectly(url, init);
-  const name = nameIn(url), sendByName = () => (agent ? sendDirectly(url, init, undefined, agent) : dispatch(url, init));
-  if (!name || !hosts.get(name)?.addresses.length) return sendByName();
-  if (round % 2 === 0) {
-    const {addresses: all, isStale} = await lookUp(name), addresses = all.filter(({family}) => family === all[0].family);
-    const mayChoose = agent || !init.dispatcher || isStale;
-    if (mayChoose && addresses.length > 1) return sendDirectly(url, init, addresses[round / 2 % addresses.length].address, agent);
-    return isStale ? sendDirectly(url, init, undefined, agent) : sendByName();
+  const name = nameIn(url);
+  const sendByName = () => (agent ? sendDirectly(url, init, agent) : dispatch(url, init));
+  if (!name || knownAddresses(name).length === 0) return sendByName();
+  if (round % 2 !== 0) {
+    const needsCopy = !agent && /\/leases\/(renew|release)$/.test(url);
+    return needsCopy ? sendWithCopy(url, init, name) : sendByName();
   }
-  const first = sendByName();
-  if (agent || !/\/leases\/(renew|release)$/.test(url)) return first;
-  const sendCopy = () => {
-    init.onCopy?.();
-    return sendDirectly(url, init);
-  };
-  const second = sleep(LOOKUP_MS, name, {signal: init.signal}).then(lookUp)
-    .then(({isStale}) => (isStale ? sendCopy() : first)).then((response) => (response.ok ? response : first));
-  return Promise.any([first, second]).catch(() => first);
+  const {addresses: all, isStale} = await lookUp(name);
+  const addresses = all.filter(({family}) => family === all[0].family);
+  const mayChoose = agent || !init.dispatcher || isStale;
+  if (mayChoose && addresses.length > 1) return sendDirectly(url, init, agent, addresses[round / 2 % addresses.length].address);
+  return isStale ? sendDirectly(url, init, agent) : sendByName();
 }
 
 export {call};

@@ -1,15 +1,39 @@
-// Remembers the addresses of host names.
+// Remembers the addresses of host names, so that a holder keeps its lock while look-ups fail or stall.
 import dns from "node:dns";
-import {setTimeout as sleep} from "node:timers/promises";
-import {stopwatch} from "./clock.mjs";
+import {pause, stopwatch} from "./clock.mjs";
 import {failure} from "./errors.mjs";
 
-/** @import {Host} from "./cluster.mjs" */
+/** @typedef {{addresses: dns.LookupAddress[], age: () => number, error?: unknown, pending?: Promise<unknown>}} Host */
 
 export const LOOKUP_MS = 150; // how long an attempt waits for a look-up, if the name has had addresses before
+const REFRESH_MS = 30_000; // between the look-ups of a name that no attempt needs yet
 
 /** @type {Map<string, Host>} */
-export const hosts = new Map();
+const hosts = new Map();
+
+/** @type {(name: string) => dns.LookupAddress[]} */
+export const knownAddresses = (name) => hosts.get(name)?.addresses ?? [];
+
+/** @type {(url: string) => string | undefined} Returns the host of a URL, unless it is an address. */
+export function nameIn(url) {
+  const hostname = URL.canParse(url) ? new URL(url).hostname : "";
+  return /^[\d.]*$|^\[/.test(hostname) ? undefined : hostname;
+}
+
+/** @type {(name: string, host: Host) => Promise<void>} */
+async function askResolver(name, host) {
+  const options = /** @type {const} */ ({all: true, hints: process.platform === "win32" ? 0 : dns.ADDRCONFIG});
+  host.age = stopwatch();
+  try {
+    host.addresses = await new Promise((resolve, reject) => {
+      dns.lookup(name, options, (error, addresses) => (error ? reject(error) : resolve(addresses)));
+    });
+    host.error = undefined;
+  } catch (error) {
+    host.error = error;
+  }
+  host.pending = undefined;
+}
 
 /**
  * Looks up a name. If it has had addresses before, they stand in for a look-up that fails, or that waits for the resolver
@@ -19,19 +43,14 @@ export const hosts = new Map();
 export async function lookUp(name) {
   const host = hosts.get(name) ?? {addresses: [], age: stopwatch()};
   hosts.set(name, host);
-  host.pending ??= new Promise((resolve) => {
-    host.age = stopwatch();
-    dns.lookup(name, {all: true, hints: process.platform === "win32" ? 0 : dns.ADDRCONFIG}, (error, addresses) => {
-      resolve(Object.assign(host, {error, addresses: error ? host.addresses : addresses}));
-    });
-  }).catch((error) => (host.error = error)).finally(() => (host.pending = undefined));
+  host.pending ??= askResolver(name, host);
   if (host.addresses.length === 0) await host.pending;
-  else await Promise.race([host.pending, sleep(Math.max(0, LOOKUP_MS - host.age()), null, {ref: false})]);
+  else await Promise.race([host.pending, pause(LOOKUP_MS - host.age(), {ref: false})]);
   return {...host, isStale: host.addresses.length > 0 && Boolean(host.pending ?? host.error)};
 }
 
-/** @type {(name: string, options: dns.LookupOptions, done: (...result: any[]) => void) => void} `lookUp` for a socket */
-export function lookup(name, {all, family}, done) {
+/** @type {(name: string, options: dns.LookupOptions, done: (...result: any[]) => void) => void} */
+export function lookUpForSocket(name, {all, family}, done) {
   lookUp(name).then(({addresses, error}) => {
     const usable = addresses.filter((each) => !family || each.family === family);
     if (usable.length === 0) done(error ?? failure("ENOTFOUND", `${name} has no IPv${family} address`));
@@ -39,8 +58,9 @@ export function lookup(name, {all, family}, done) {
   });
 }
 
-/** @type {(url: string) => string | undefined} the host of a URL, unless it is an address */
-export function nameIn(url) {
-  const hostname = URL.canParse(url) ? new URL(url).hostname : "";
-  return /^[\d.]*$|^\[/.test(hostname) ? undefined : hostname;
+/** @type {(endpoints: string[]) => void} During a failover, it may be too late to learn the addresses of the other nodes. */
+export function refreshAddresses(endpoints) {
+  for (const name of endpoints.map(nameIn)) {
+    if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
+  }
 }

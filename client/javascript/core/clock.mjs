@@ -1,5 +1,6 @@
-// Measures time.
+// Measures time on this machine, and waits.
 import os from "node:os";
+import {setTimeout as sleep} from "node:timers/promises";
 
 let uptimeTickMs = 1000; // The uptime has whole seconds if /proc/uptime is hidden, as with systemd's ProcSubset=pid.
 
@@ -18,3 +19,6 @@ export function stopwatch(steady = performance.now(), wall = Date.now(), start =
     return Math.max(performance.now() - steady, coarse - uptimeTickMs, Math.min(Date.now() - wall, coarse + uptimeTickMs));
   };
 }
+
+/** @type {(ms: number, options: {signal?: AbortSignal, ref?: boolean}) => Promise<unknown>} Sleeps until `ms` pass or the signal aborts. */
+export const pause = (ms, options) => sleep(Math.max(0, ms), null, options).catch(() => {});

@@ -1,16 +1,33 @@
-// The types that the modules share.
+// The object that all modules share. It is a plain object, because a user of lockd.mjs writes it as a literal.
 
-/** @typedef {(socket: import("node:net").Socket) => unknown} OnDial */
-/** @typedef {{dispatcher?: unknown, endpoint?: string, onDial?: OnDial, onCopy?: () => unknown, isDirect?: boolean}} Extras */
-/** @typedef {RequestInit & Extras & {headers: Headers, signal: AbortSignal}} Attempt */
-/** @typedef {{addresses: import("node:dns").LookupAddress[], age: () => number, error?: unknown, pending?: Promise<unknown>}} Host */
-/** @typedef {(url: string, init: Attempt, round: number, agent?: import("node:https").Agent) => Promise<Response>} Send */
-/** @typedef {{last?: number, problem?: string, unanswered?: number, renewal_ms?: number, queues?: Map<string, Set<AbortController>>}} State */
-/** @typedef {{endpoints: string[], ttl_ms: number, timeout_ms?: number, init?: RequestInit, send?: Send, skew_ms?: number} & State & Identity} Cluster */
-/** @typedef {{id?: string, probe?: Promise<any[]>, triesOnce?: boolean, holds?: number, onFollow?: (id: string) => unknown} & Contact} Identity */
-/** @typedef {{heard?: () => number, astray?: () => number}} Contact the time since the last reply, and since only other clusters reply */
-/** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest */
-/** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
-/** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
-/** @typedef {(cause: string) => void} Report */
-/** @typedef {{onJeopardy?: () => void, onLost?: Report, onUnreleased?: Report, isUnused?: () => boolean}} Listeners */
+/** @import {Send} from "./transport.mjs" */
+
+/**
+ * @typedef {object} Settings
+ * @property {string[]} endpoints
+ * @property {number} ttl_ms
+ * @property {number} [timeout_ms] how long a call waits for a reply, beyond the wait for a lock
+ * @property {RequestInit} [init] the options of each `fetch`
+ * @property {Send} [send] replaces the transport, for example to add credentials
+ * @property {(id: string) => unknown} [onFollow] called when the client moves to a new cluster
+ * @property {boolean} [triesOnce] if set, a call ends with its first attempt
+ */
+
+/**
+ * What calls learn for later ones. Probes and background retries use a copy, so that they change none of it.
+ * @typedef {object} State
+ * @property {number} [last] the index of the endpoint that replied last, modulo their number
+ * @property {() => number} [heard] the age of the last reply
+ * @property {string} [problem] the last failure since that reply
+ * @property {number} [unanswered] the attempts of reads and renewals since that reply
+ * @property {number} [renewal_ms] how long the last renewal took
+ * @property {number} [skew_ms] how far the nodes' clock is ahead of ours
+ * @property {string} [id] the id of the cluster that the client belongs to
+ * @property {() => number} [astray] the time for which only other clusters have replied
+ * @property {Promise<any[]>} [probe] the cluster id probe that is in flight
+ * @property {number} [holds] the number of locks that the client holds
+ * @property {Map<string, Set<AbortController>>} [queues] the waiters for each set of locks
+ */
+
+/** @typedef {Settings & State} Cluster */
+/** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest the members of an acquire in the HTTP API */

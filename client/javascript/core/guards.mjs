@@ -1,18 +1,25 @@
-// Runs code under a lock.
+// The guards: they run code under a lock, and release the lock when that code has finished.
 import {types} from "node:util";
 import {hold} from "./lease.mjs";
 
-/** @import {Cluster, Hold, Lock, LockRequest} from "./cluster.mjs" */
+/** @import {Cluster, LockRequest} from "./cluster.mjs" */
+/** @import {Hold, Lock} from "./lease.mjs" */
 
 /**
  * Awaits the result of guarded code. If that is an array, the promises in it are part of the work.
  * @type {<T>(result: T) => Promise<Awaited<T>>}
  */
 export async function finish(result) {
-  const value = await result, promises = /** @type {unknown[]} */ ([]);
+  const value = await result;
+  if (!Array.isArray(value)) return value;
+  /** @type {unknown[]} */
+  const promises = [];
   // This runs no code of a subclass. `filter` would call its constructor.
-  if (Array.isArray(value)) Array.prototype.forEach.call(value, (each) => types.isPromise(each) && promises.push(each));
-  if (promises.length > 0) await Promise.allSettled(promises).then(() => Promise.all(promises));
+  Array.prototype.forEach.call(value, (each) => {
+    if (types.isPromise(each)) promises.push(each);
+  });
+  await Promise.allSettled(promises);
+  await Promise.all(promises);
   return value;
 }
 

@@ -1,61 +1,115 @@
-// Decides which cluster the client belongs to.
-import {setTimeout as sleep} from "node:timers/promises";
-import {CONFIRM_MS, call} from "./call.mjs";
-import {stopwatch} from "./clock.mjs";
+// Decides which cluster the client belongs to, and when it follows a new one. Two clusters would grant the same lock.
+// See "Which cluster" in docs/reference/protocol.md.
+import {call} from "./call.mjs";
+import {pause, stopwatch} from "./clock.mjs";
 import {failure, withoutPassword} from "./errors.mjs";
+import {CONFIRM_MS} from "./schedule.mjs";
 
 /** @import {Cluster} from "./cluster.mjs" */
+/** @typedef {({cluster?: string} | undefined)[]} ProbeReplies the reply of each endpoint, or undefined if it is dead or slow */
 
+export const PROBE_PATH = "openapi.json"; // a read that needs no leader
 const PROBE_MS = 250; // how long the other endpoints have to name their cluster after the first
 const FOLLOW_MS = 60_000; // until a client that has reason to doubt follows a new cluster
 
+/** @type {(count: number, total: number) => boolean} */
+export const isMajority = (count, total) => 2 * count > total;
+
 /**
- * Asks all endpoints at once. Returns the reply of each, or undefined if it is dead or slow.
- * @type {(cluster: Cluster) => Promise<({cluster?: string} | undefined)[]>}
+ * Returns the only cluster that may serve a request. A probe names none, so it never leads to `follow` and another probe.
+ * @type {(cluster: Cluster, path: string, body: any) => string | undefined}
  */
-function probe(cluster) {
-  const done = new AbortController(), elapsed = stopwatch(), limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
-  let /** @type {NodeJS.Timeout | undefined} */ timer;
-  return cluster.probe ??= Promise.all(cluster.endpoints.map(async (endpoint) => {
-    const reply = await call({...cluster, endpoints: [endpoint], triesOnce: true}, "openapi.json", undefined, limit, done.signal)
-      .catch((error) => (error?.attempts ? {} : undefined));
-    if (reply) timer ??= setTimeout(() => done.abort(), Math.max(PROBE_MS, elapsed()));
-    return reply;
-  })).finally(() => {
-    clearTimeout(timer);
-    cluster.probe = undefined;
-  });
+export const expectedCluster = (cluster, path, body) => (body?.lease || path === PROBE_PATH ? undefined : cluster.id);
+
+/** @type {(cluster: Cluster, id?: string) => void} Takes note of the id in a response. */
+export function noteCluster(cluster, id) {
+  if (cluster.endpoints.length === 1) cluster.id ??= id;
+  if (id === cluster.id) cluster.astray = undefined;
 }
 
 /**
- * Compares the cluster ids of the endpoints, and chooses a live one. `seen` is the id in another reply.
+ * Returns the cluster that the endpoints name, if any, and throws if they name several. `seen` is the id in another reply.
+ * @type {(endpoints: string[], replies: ProbeReplies, seen?: string) => string | undefined}
+ */
+export function commonCluster(endpoints, replies, seen) {
+  const [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
+  if (!other) return id;
+  const members = replies.flatMap((reply, index) => (reply?.cluster ? `${withoutPassword(endpoints[index])} is in cluster ${reply.cluster}` : []));
+  throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; `
+    + "give endpoints of one cluster only");
+}
+
+/**
+ * Returns whether the client is free to leave its cluster. A wait that may be queued there could be behind a holder, who
+ * still works if an address only leads astray. `astrayMs` is the time for which only other clusters have replied.
+ * @type {(client: {holds?: number, mayBeQueued: boolean, astrayMs: number}) => boolean}
+ */
+export function mayLeaveCluster({holds, mayBeQueued, astrayMs}) {
+  return !holds && (!mayBeQueued || astrayMs > FOLLOW_MS);
+}
+
+/** @type {(id: string, replies: ProbeReplies, astrayMs: number) => boolean} Returns whether the cluster `id` has replaced ours. */
+export function isReplacement(id, replies, astrayMs) {
+  const named = replies.flatMap((reply) => reply?.cluster ?? []);
+  if (named.some((each) => each !== id)) return false;
+  return isMajority(named.length, replies.length) || astrayMs > FOLLOW_MS;
+}
+
+/** @type {(cluster: Cluster) => Promise<ProbeReplies>} */
+async function askAllEndpoints(cluster) {
+  const done = new AbortController();
+  const elapsed = stopwatch();
+  const limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
+  /** @type {NodeJS.Timeout | undefined} */
+  let timer;
+  const replies = await Promise.all(cluster.endpoints.map(async (endpoint) => {
+    const reply = await call({...cluster, endpoints: [endpoint], triesOnce: true}, PROBE_PATH, undefined, limit, done.signal)
+      .catch((error) => (error?.attempts ? {} : undefined)); // A refusal shows that the endpoint is alive.
+    if (reply) timer ??= setTimeout(() => done.abort(), Math.max(PROBE_MS, elapsed()));
+    return reply;
+  }));
+  clearTimeout(timer);
+  return replies;
+}
+
+/** @type {(cluster: Cluster) => Promise<ProbeReplies>} Asks all endpoints for their cluster id. Concurrent callers share one probe. */
+function probeEndpoints(cluster) {
+  cluster.probe ??= askAllEndpoints(cluster).finally(() => {
+    cluster.probe = undefined;
+  });
+  return cluster.probe;
+}
+
+/**
+ * Compares the cluster ids of a new client's endpoints, and chooses a live one. `seen` is the id in another reply.
  * @type {(cluster: Cluster, cancel?: AbortSignal, seen?: string) => Promise<void>}
  */
 export async function identify(cluster, cancel, seen) {
   if (cluster.endpoints.length === 1 || cluster.id || (cluster.last !== undefined && !seen)) return;
   cancel?.throwIfAborted();
-  const asked = probe(cluster);
-  if (cancel) await Promise.race([asked, sleep(CONFIRM_MS, null, {signal: AbortSignal.any([cancel]), ref: false}).catch(() => {})]);
+  const probe = probeEndpoints(cluster);
+  if (cancel) await Promise.race([probe, pause(CONFIRM_MS, {signal: AbortSignal.any([cancel]), ref: false})]);
   cancel?.throwIfAborted();
-  const replies = await asked, [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
-  if (other) {
-    const members = replies.flatMap((reply, node) => (reply?.cluster ? `${withoutPassword(cluster.endpoints[node])} is in cluster ${reply.cluster}` : []));
-    throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; `
-      + "give endpoints of one cluster only");
-  }
+  const replies = await probe;
+  const id = commonCluster(cluster.endpoints, replies, seen);
   cluster.id ??= id;
   const first = replies.findIndex((reply) => reply && reply.cluster === id);
   if (first >= 0) cluster.last ??= first;
 }
 
 /**
- * Moves to the cluster `id` if it has replaced the known one. See "Which cluster" in docs/reference/protocol.md.
- * @type {(cluster: Cluster, id: string, isPending: boolean) => Promise<void>}
+ * Moves to the cluster `id`, which has refused a request, if it has replaced the known one.
+ * @type {(cluster: Cluster, id: string, mayBeQueued: boolean) => Promise<void>}
  */
-export async function follow(cluster, id, isPending) {
-  const isOverdue = (cluster.astray ??= stopwatch())() > FOLLOW_MS;
-  const mayMove = () => !cluster.holds && (isOverdue || !isPending) && cluster.id !== id;
-  const ids = mayMove() ? (await probe(cluster)).flatMap((reply) => reply?.cluster ?? []) : [];
-  if (!mayMove() || ids.some((each) => each !== id) || (!isOverdue && 2 * ids.length <= cluster.endpoints.length)) return;
-  Object.assign(cluster, {id, astray: undefined}).onFollow?.(id);
+export async function follow(cluster, id, mayBeQueued) {
+  cluster.astray ??= stopwatch();
+  const astrayMs = cluster.astray();
+  const mayMove = () => cluster.id !== id && mayLeaveCluster({holds: cluster.holds, mayBeQueued, astrayMs});
+  if (!mayMove()) return;
+  const replies = await probeEndpoints(cluster);
+  // Meanwhile, another call may have got a lock or moved.
+  if (!mayMove() || !isReplacement(id, replies, astrayMs)) return;
+  cluster.id = id;
+  cluster.astray = undefined;
+  cluster.onFollow?.(id);
 }

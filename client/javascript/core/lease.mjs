@@ -1,69 +1,159 @@
-// Holds and renews a lease.
+// Holds a granted lock: renews its lease, reports its loss, and releases it.
 import {setTimeout as sleep} from "node:timers/promises";
-import {USABLE, acquire, inTurn} from "./acquire.mjs";
-import {CONFIRM_MS, call} from "./call.mjs";
-import {stopwatch} from "./clock.mjs";
+import {acquire, usableTime} from "./acquire.mjs";
+import {call} from "./call.mjs";
+import {pause, stopwatch} from "./clock.mjs";
+import {inTurn} from "./crowds.mjs";
 import {failure, outage, refusePasswords, withoutPassword} from "./errors.mjs";
 import {RELEASE_MS, giveBack} from "./release.mjs";
+import {CONFIRM_MS} from "./schedule.mjs";
 
-/** @import {Cluster, Extras, Hold, Listeners, LockRequest} from "./cluster.mjs" */
+/** @import {Grant} from "./acquire.mjs" */
+/** @import {Cluster, LockRequest} from "./cluster.mjs" */
+/** @import {Use} from "./release.mjs" */
+/** @import {Extras} from "./transport.mjs" */
+/** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
+/** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
+/** @typedef {(cause: string) => void} Report */
+/** @typedef {{onJeopardy?: () => void, onLost?: Report, onUnreleased?: Report, isUnused?: () => boolean}} Listeners */
 
 /**
  * Acquires a lock, and renews it until `release`, which throws the code "lost" if the lock was lost before.
  * @type {(cluster: Cluster, request: LockRequest, cancel?: AbortSignal, listeners?: Listeners) => Promise<Hold>}
  */
-export async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnreleased, isUnused} = {}) {
-  const {wait_ms = 0} = request, waited = stopwatch(), ended = new AbortController();
-  refusePasswords(cluster.endpoints.map(cluster.send || /** @type {Extras} */ (cluster.init)?.dispatcher ? withoutPassword : String));
+export async function hold(cluster, request, cancel, listeners = {}) {
+  const waited = stopwatch();
+  checkAcquire(cluster, request);
+  const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel));
+  const lease = new Lease(cluster, request, grant, listeners);
+  const {token, fence_floor: fenceFloor, previous} = grant;
+  return {token, fenceFloor, previous, signal: lease.signal, held: () => lease.held(), release: () => lease.release()};
+}
+
+/** @type {(cluster: Cluster, request: LockRequest) => void} */
+function checkAcquire(cluster, request) {
+  const {wait_ms = 0} = request;
+  const needsFetch = !cluster.send && !(/** @type {Extras | undefined} */ (cluster.init))?.dispatcher;
+  refusePasswords(cluster.endpoints.map(needsFetch ? String : withoutPassword));
   if (!(cluster.ttl_ms > 0)) throw new TypeError("cluster.ttl_ms must be a positive number, such as 10000");
   if ("ttl_ms" in request || "secret" in request) throw new TypeError("omit ttl_ms and secret; set cluster.ttl_ms");
   if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");
-  const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel)), {lease} = grant;
-  cluster.holds = (cluster.holds ?? 0) + 1;
-  ended.signal.addEventListener("abort", () => (cluster.holds = Number(cluster.holds) - 1));
-  const left = () => USABLE * grant.ttl_ms - grant.age();
-  const lose = (/** @type {string | Error} */ cause) => {
-    if (ended.signal.aborted) return;
-    ended.abort(failure("lost", "the lock was lost", cause));
-    onLost?.(typeof cause === "string" ? cause : cause.message);
-  };
-  const held = () => {
-    if (!(left() > 0)) lose(grant.ttl_ms < cluster.ttl_ms ? "the maximum hold time has passed" : "the lease has expired");
-    return !ended.signal.aborted;
-  };
-  (async () => {
-    for (;;) {
-      await sleep(Math.max(0, Math.min(cluster.ttl_ms / 4 - grant.age(), left() + 2)), null, {signal: ended.signal});
-      if (!held()) return;
-      const warning = setTimeout(() => held() && onJeopardy?.(), left() / 2);
-      const renewal = await call(cluster, "leases/renew", {lease}, left(), ended.signal).finally(() => clearTimeout(warning));
-      if (held()) Object.assign(grant, renewal);
-    }
-  })().catch(lose);
+}
 
-  let isComplete = false; // A second release must not report a loss, because it could overtake the first.
-  const release = async () => {
-    const wasHeld = held();
-    isComplete ||= wasHeld;
-    ended.abort(failure("lost", "the lock was lost", "it was released"));
-    // After a 410, the cluster knows how the lease has ended, and a plain release confirms a revocation.
-    const use = isUnused?.() ? "unused" : isComplete || ended.signal.reason.cause?.code === "lost" ? undefined : "lost";
-    if (use === "lost" && grant.ttl_ms < cluster.ttl_ms) {
-      // The cluster ends the hold first, so that the next holder is told "max_hold". That leaves the lease's session.
-      sleep(Math.min((1 - USABLE) * grant.ttl_ms + Number(request.max_hold_ms) / 50 + CONFIRM_MS, cluster.ttl_ms), null, {ref: false})
-        .then(() => giveBack(cluster, request, grant, use)).catch(() => {});
-      throw ended.signal.reason;
+/** A lease ends once: by a loss or by its release. Its signal then aborts. */
+class Lease {
+  #ended = new AbortController();
+  signal = this.#ended.signal;
+  #cluster;
+  #request;
+  #grant; // with the `age` and `ttl_ms` of the last renewal
+  #listeners;
+  #isComplete = false; // whether it was held until its first release. A second one must not report a loss, because it could overtake.
+
+  /**
+   * @param {Cluster} cluster
+   * @param {LockRequest} request
+   * @param {Grant} grant
+   * @param {Listeners} listeners
+   */
+  constructor(cluster, request, grant, listeners) {
+    this.#cluster = cluster;
+    this.#request = request;
+    this.#grant = grant;
+    this.#listeners = listeners;
+    cluster.holds = (cluster.holds ?? 0) + 1;
+    this.#renewUntilEnd().catch((error) => this.#lose(error));
+  }
+
+  held() {
+    const hasTime = this.#left() > 0;
+    if (!hasTime) this.#lose(this.#isNearMaxHold() ? "the maximum hold time has passed" : "the lease has expired");
+    return !this.signal.aborted;
+  }
+
+  async release() {
+    const wasHeld = this.held();
+    this.#isComplete ||= wasHeld;
+    this.#end("it was released");
+    const use = this.#use();
+    if (use === "lost" && this.#isNearMaxHold()) {
+      this.#giveBackAfterMaxHold().catch(() => {});
+      throw this.signal.reason;
     }
-    const error = await new Promise((resolve) => {
-      const timer = setTimeout(() => resolve(outage(cluster.problem)), Math.min(cluster.timeout_ms ?? Infinity, RELEASE_MS));
-      giveBack(cluster, request, grant, use).then(resolve, resolve).finally(() => clearTimeout(timer));
-    });
-    if (!wasHeld) throw ended.signal.reason;
-    if (!error.ok && error.code !== "lost") onUnreleased?.(error.message);
-    // A repeated release also gets "lost" if the first attempt has succeeded.
-    if (error.code !== "lost" || error.attempts > 1) return;
-    onLost?.(error.message);
+    const error = await this.#giveBackWithinTimeout(use);
+    if (!wasHeld) throw this.signal.reason;
+    if (!error) return;
+    if (error.code !== "lost") {
+      this.#listeners.onUnreleased?.(error.message);
+      return;
+    }
+    if (error.attempts > 1) return; // A repeated release also gets "lost" if the first attempt has succeeded.
+    this.#listeners.onLost?.(error.message);
     throw error;
-  };
-  return {token: grant.token, fenceFloor: grant.fence_floor, previous: grant.previous, signal: ended.signal, held, release};
+  }
+
+  #left() {
+    return usableTime(this.#grant.ttl_ms) - this.#grant.age();
+  }
+
+  /** The cluster grants less than the TTL only if the maximum hold ends earlier. */
+  #isNearMaxHold() {
+    return this.#grant.ttl_ms < this.#cluster.ttl_ms;
+  }
+
+  async #renewUntilEnd() {
+    const {signal} = this;
+    const {lease} = this.#grant;
+    const {onJeopardy} = this.#listeners;
+    for (;;) {
+      const untilRenewal = this.#cluster.ttl_ms / 4 - this.#grant.age();
+      const untilExpiry = this.#left() + 2; // A timer can end early.
+      await sleep(Math.max(0, Math.min(untilRenewal, untilExpiry)), null, {signal});
+      if (!this.held()) return;
+      const warning = setTimeout(() => {
+        if (this.held()) onJeopardy?.();
+      }, this.#left() / 2);
+      const renewal = await call(this.#cluster, "leases/renew", {lease}, this.#left(), signal).finally(() => clearTimeout(warning));
+      if (this.held()) Object.assign(this.#grant, renewal);
+    }
+  }
+
+  /** @param {string | Error} cause */
+  #end(cause) {
+    if (this.signal.aborted) return;
+    this.#cluster.holds = Number(this.#cluster.holds) - 1;
+    this.#ended.abort(failure("lost", "the lock was lost", cause));
+  }
+
+  /** @param {string | Error} cause */
+  #lose(cause) {
+    if (this.signal.aborted) return;
+    this.#end(cause);
+    this.#listeners.onLost?.(typeof cause === "string" ? cause : cause.message);
+  }
+
+  /** @returns {Use} */
+  #use() {
+    if (this.#listeners.isUnused?.()) return "unused";
+    // After a 410, the cluster knows how the lease has ended, and a plain release confirms a revocation.
+    const isEndedByCluster = this.signal.reason.cause?.code === "lost";
+    return this.#isComplete || isEndedByCluster ? undefined : "lost";
+  }
+
+  /** Lets the cluster end the hold first, so that the next holder learns of "max_hold". That leaves the lease's session to end. */
+  async #giveBackAfterMaxHold() {
+    const {ttl_ms} = this.#grant;
+    const untilEnd = ttl_ms - usableTime(ttl_ms) + Number(this.#request.max_hold_ms) / 50 + CONFIRM_MS;
+    await pause(Math.min(untilEnd, this.#cluster.ttl_ms), {ref: false});
+    await giveBack(this.#cluster, this.#request, this.#grant, "lost");
+  }
+
+  /** @type {(use: Use) => Promise<any>} Returns the error, if any. After the timeout, the release continues in the background. */
+  #giveBackWithinTimeout(use) {
+    const cluster = this.#cluster;
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => resolve(outage(cluster.problem)), Math.min(cluster.timeout_ms ?? Infinity, RELEASE_MS));
+      giveBack(cluster, this.#request, this.#grant, use).then(() => resolve(undefined), resolve).finally(() => clearTimeout(timer));
+    });
+  }
 }

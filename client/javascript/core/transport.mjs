@@ -1,55 +1,95 @@
-// Sends one attempt.
+// Carries one HTTP request: through `fetch`, through the user's dispatcher, or over a connection of our own.
 import http from "node:http";
 import https from "node:https";
 import {text} from "node:stream/consumers";
 import {setTimeout as sleep} from "node:timers/promises";
 import {urlToHttpOptions} from "node:url";
-import {LOOKUP_MS, hosts, lookUp, lookup, nameIn} from "./addresses.mjs";
+import {LOOKUP_MS, knownAddresses, lookUp, lookUpForSocket, nameIn} from "./addresses.mjs";
 
-/** @import {Attempt, Send} from "./cluster.mjs" */
+/**
+ * @typedef {object} Extras
+ * @property {any} [dispatcher] an Agent of undici
+ * @property {string} [endpoint] the endpoint with its password, which the URL lacks
+ * @property {boolean} [isDirect] if set, the request bypasses `fetch` and does not keep the process alive
+ * @property {(socket: import("node:net").Socket) => unknown} [onDial] called when the TLS agent opens a connection
+ * @property {() => unknown} [onCopy] called when the request is sent a second time
+ */
+/** @typedef {RequestInit & Extras & {headers: Headers, signal: AbortSignal}} SendOptions */
+/** @typedef {(url: string, init: SendOptions, round: number, agent?: https.Agent) => Promise<Response>} Send */
 
 /** @type {(status: number, content: string, headers?: Record<string, string>) => Response} */
-const toResponse = (status, content, {"lockd-time": time = "", "lockd-cluster": id = ""} = {}) =>
-  new Response(content || null, {status, headers: {"Lockd-Time": time, "Lockd-Cluster": id}});
+function toResponse(status, content, {"lockd-time": time = "", "lockd-cluster": id = ""} = {}) {
+  return new Response(content || null, {status, headers: {"Lockd-Time": time, "Lockd-Cluster": id}});
+}
 
 /**
  * Like `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
- * @type {(url: string, init: Attempt, address?: string) => Promise<Response>}
+ * @type {(url: string, init: SendOptions, address?: string) => Promise<Response>}
  */
 async function dispatch(url, init, address) {
-  const {dispatcher, method, headers, body, signal} = /** @type {any} */ (init);
+  const {dispatcher, method, body, signal} = init;
   if (!dispatcher?.request) return fetch(url, init);
-  const target = new URL(url), all = {...Object.fromEntries(headers), ...(address && {host: target.host})};
-  if (address) target.hostname = address.includes(":") ? `[${address}]` : address;
-  const request = {origin: target.origin, path: target.pathname + target.search, method, headers: all, body, signal};
-  const response = await dispatcher.request(request), status = response.statusCode, content = await response.body.text();
+  const target = new URL(url);
+  const headers = Object.fromEntries(init.headers);
+  if (address) {
+    headers.host = target.host;
+    target.hostname = address.includes(":") ? `[${address}]` : address;
+  }
+  const response = await dispatcher.request({origin: target.origin, path: target.pathname + target.search, method, headers, body, signal});
+  const status = response.statusCode;
+  const content = await response.body.text();
   return status >= 300 && status < 400 ? fetch(url, init) : toResponse(status, content, response.headers);
 }
 
 /**
- * Sends an attempt without `fetch`, which can neither be given an address nor report a handshake.
- * @type {(url: string, init: Attempt, address?: string, agent?: https.Agent) => Promise<Response>}
+ * Sends a request without `fetch`, which can neither be given an address nor report a handshake.
+ * @type {(url: string, init: SendOptions, agent?: https.Agent, address?: string) => Promise<Response>}
  */
-async function sendDirectly(url, init, address, agent) {
-  const {dispatcher, method, headers, body, signal} = /** @type {any} */ (init), {protocol, host, hostname} = new URL(url);
-  if (dispatcher) return dispatch(url, init, address ?? hosts.get(hostname)?.addresses[0].address);
+async function sendDirectly(url, init, agent, address) {
+  const {protocol, host, hostname} = new URL(url);
+  if (init.dispatcher) return dispatch(url, init, address ?? knownAddresses(hostname)[0]?.address);
   const {auth} = urlToHttpOptions(new URL(init.endpoint ?? url));
   // An abort just after the reply would still close the connection, which the next request needs.
-  const pending = new AbortController(), abort = () => pending.abort();
-  signal.throwIfAborted();
-  signal.addEventListener("abort", abort);
-  const options = {...(address && {hostname: address}), method, headers: {...Object.fromEntries(headers), host}, lookup, auth};
+  const untilReply = new AbortController();
+  const abort = () => untilReply.abort();
+  init.signal.throwIfAborted();
+  init.signal.addEventListener("abort", abort);
+  const headers = {...Object.fromEntries(init.headers), host};
+  /** @type {https.RequestOptions} */
+  const options = {method: init.method, headers, auth, lookup: lookUpForSocket, signal: untilReply.signal, agent: agent ?? false};
+  if (address) options.hostname = address;
   const response = await new Promise((resolve, reject) => {
-    const request = (protocol === "https:" ? https : http).request(url, {...options, signal: pending.signal, agent: agent ?? false}, resolve);
-    if (agent) request.on("socket", (socket) => request.reusedSocket || init.onDial?.(socket));
-    else if (init.isDirect) request.on("socket", (socket) => socket.unref());
-    request.on("error", reject).end(body);
+    const request = (protocol === "https:" ? https : http).request(url, options, resolve);
+    request.on("socket", (socket) => {
+      if (agent && !request.reusedSocket) init.onDial?.(socket);
+      if (!agent && init.isDirect) socket.unref();
+    });
+    request.on("error", reject);
+    request.end(init.body);
   });
-  const status = response.statusCode, content = await text(response);
-  signal.removeEventListener("abort", abort);
+  const status = response.statusCode;
+  const content = await text(response);
+  init.signal.removeEventListener("abort", abort);
   // The program's `fetch` may add credentials, so only its refusal is final.
   if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname}`);
   return toResponse(status, content, response.headers);
+}
+
+/**
+ * Sends a request by name, and also to a known address if the look-up stalls. Only a success of the copy counts.
+ * @type {(url: string, init: SendOptions, name: string) => Promise<Response>}
+ */
+function sendWithCopy(url, init, name) {
+  const first = dispatch(url, init);
+  const sendCopy = async () => {
+    await sleep(LOOKUP_MS, null, {signal: init.signal});
+    const {isStale} = await lookUp(name);
+    if (!isStale) return first;
+    init.onCopy?.();
+    const response = await sendDirectly(url, init);
+    return response.ok ? response : first;
+  };
+  return Promise.any([first, sendCopy()]).catch(() => first);
 }
 
 /**
@@ -60,21 +100,16 @@ async function sendDirectly(url, init, address, agent) {
  */
 export async function send(url, init, round, agent) {
   if (init.isDirect && !agent) return sendDirectly(url, init);
-  const name = nameIn(url), sendByName = () => (agent ? sendDirectly(url, init, undefined, agent) : dispatch(url, init));
-  if (!name || !hosts.get(name)?.addresses.length) return sendByName();
-  if (round % 2 === 0) {
-    const {addresses: all, isStale} = await lookUp(name), addresses = all.filter(({family}) => family === all[0].family);
-    const mayChoose = agent || !init.dispatcher || isStale;
-    if (mayChoose && addresses.length > 1) return sendDirectly(url, init, addresses[round / 2 % addresses.length].address, agent);
-    return isStale ? sendDirectly(url, init, undefined, agent) : sendByName();
+  const name = nameIn(url);
+  const sendByName = () => (agent ? sendDirectly(url, init, agent) : dispatch(url, init));
+  if (!name || knownAddresses(name).length === 0) return sendByName();
+  if (round % 2 !== 0) {
+    const needsCopy = !agent && /\/leases\/(renew|release)$/.test(url);
+    return needsCopy ? sendWithCopy(url, init, name) : sendByName();
   }
-  const first = sendByName();
-  if (agent || !/\/leases\/(renew|release)$/.test(url)) return first;
-  const sendCopy = () => {
-    init.onCopy?.();
-    return sendDirectly(url, init);
-  };
-  const second = sleep(LOOKUP_MS, name, {signal: init.signal}).then(lookUp)
-    .then(({isStale}) => (isStale ? sendCopy() : first)).then((response) => (response.ok ? response : first));
-  return Promise.any([first, second]).catch(() => first);
+  const {addresses: all, isStale} = await lookUp(name);
+  const addresses = all.filter(({family}) => family === all[0].family);
+  const mayChoose = agent || !init.dispatcher || isStale;
+  if (mayChoose && addresses.length > 1) return sendDirectly(url, init, agent, addresses[round / 2 % addresses.length].address);
+  return isStale ? sendDirectly(url, init, agent) : sendByName();
 }

@@ -1,0 +1,81 @@
+// One attempt of a call: its request to one endpoint, and the meaning of the response.
+import {randomUUID} from "node:crypto";
+import {notAfter} from "./arrival.mjs";
+import {stopwatch} from "./clock.mjs";
+import {withoutPassword} from "./errors.mjs";
+import {expectedCluster} from "./identity.mjs";
+import {chooseEndpoint} from "./schedule.mjs";
+
+/** @import {Cluster} from "./cluster.mjs" */
+
+export class Attempt {
+  age = stopwatch(); // A lease counts from the moment at which its request was sent.
+  controller = new AbortController(); // In Node.js 18, `fetch` warns if a hundred requests have shared a signal.
+  /** Resolves when the response has been handled, or the pause after a failure is over. */
+  ended = Promise.resolve();
+
+  /**
+   * @param {Cluster} cluster
+   * @param {{path: string, body: any, first: number, number: number, margin: number}} plan see `chooseEndpoint` and `ArrivalMargin`
+   */
+  constructor(cluster, {path, body, first, number, margin}) {
+    const {index, round} = chooseEndpoint(cluster.endpoints.length, first, number);
+    this.number = number;
+    this.margin = margin;
+    this.index = index;
+    this.round = round;
+    this.endpoint = cluster.endpoints[index];
+    this.url = `${withoutPassword(this.endpoint)}/v1/${path}`;
+    this.expectedId = expectedCluster(cluster, path, body);
+    const deadline = path === "leases" ? notAfter(Date.now(), margin, cluster.skew_ms) : undefined;
+    this.init = {
+      ...cluster.init,
+      method: body ? "POST" : "GET",
+      headers: requestHeaders(cluster.init?.headers, deadline, this.expectedId),
+      // A framework may give `fetch` a cache, whose reply would renew nothing. Depending on the route, Next.js obeys
+      // "no-store", ignores it or throws. So even rounds rely on the unique header Lockd-Attempt alone.
+      cache: round % 2 === 0 ? undefined : /** @type {const} */ ("no-store"),
+      body: JSON.stringify(body),
+      signal: this.controller.signal,
+      endpoint: this.endpoint,
+    };
+  }
+}
+
+/** @type {(given: RequestInit["headers"], deadline?: string, clusterId?: string) => Headers} */
+function requestHeaders(given, deadline, clusterId) {
+  const headers = new Headers(given);
+  headers.set("Content-Type", "application/json");
+  headers.set("Accept-Encoding", "identity"); // Decompression would wait for libuv's thread pool.
+  headers.set("Cache-Control", "no-cache, no-store");
+  headers.set("Lockd-Attempt", randomUUID());
+  if (deadline) headers.set("Lockd-Not-After", deadline);
+  if (clusterId) headers.set("Lockd-Cluster", clusterId);
+  return headers;
+}
+
+/** @type {(status: number, hasLease: boolean) => boolean} Returns whether a response calls for another attempt. */
+export function isTemporary(status, hasLease) {
+  if (status >= 500 || status === 408) return true;
+  // A holder does not give up its lease because of the limits or the settings of one node or proxy.
+  return hasLease && [404, 421, 429].includes(status);
+}
+
+/** @type {(error: any) => boolean} Returns whether an error proves that the request has reached no node. */
+export const isUnsent = (error) => ["ECONNREFUSED", "ENOTFOUND"].includes(error?.cause?.code ?? error?.code);
+
+/** @type {(content: string) => string} A node replies with JSON, and a proxy with anything. */
+function messageIn(content) {
+  try {
+    return String(JSON.parse(content).message ?? content);
+  } catch {
+    return content.replace(/\s+/g, " ").trim();
+  }
+}
+
+/** @type {(response: Response, hasLease: boolean) => Promise<any>} Returns the JSON of a final response, and throws for any other. */
+export async function readReply(response, hasLease) {
+  const {status} = response;
+  if (isTemporary(status, hasLease)) throw new Error(messageIn(await response.text()) || `status ${status}`);
+  return response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
+}
