@@ -36,14 +36,16 @@ export function parseEndpoints(given) {
  * @type {(options: ClientOptions, log: (message: string) => void) => ClientOptions}
  */
 function withVariables(options, log) {
-  const variable = (/** @type {string} */ name) => process.env[`LOCKD_${name}`] || undefined, all = {...options};
+  const variable = (/** @type {string} */ name) => process.env[`LOCKD_${name}`] || undefined;
+  const all = {...options};
   if (!all.tls && !all.dispatcher) {
     all.caFile ??= variable("AUTHORITY");
     if (!all.certFile && !all.keyFile) [all.certFile, all.keyFile] = [variable("CERTIFICATE"), variable("KEY")];
   }
   if (!all.accessToken) all.tokenFile ??= variable("TOKEN_FILE");
   const scheme = all.caFile || all.certFile || all.tls || all.dispatcher || all.tokenFile || all.accessToken ? "https" : "http";
-  const listed = entries(variable("ENDPOINTS")), ports = listed.filter((entry) => /^[1-9]\d{0,4}$/.test(entry));
+  const listed = entries(variable("ENDPOINTS"));
+  const ports = listed.filter((entry) => /^[1-9]\d{0,4}$/.test(entry));
   for (const port of ports) log(`skipping the entry ${port} of LOCKD_ENDPOINTS, which is a port without a host`);
   all.endpoints = listed.filter((entry) => !ports.includes(entry))
     .map((entry) => entry.replace(/^([\w.-]+|\[.+\])(:7420)?$/, `${scheme}://$1:7423`));
@@ -123,14 +125,17 @@ class Credentials {
     this.#paths = [caFile, certFile, keyFile || certFile, tokenFile].map((path) => (path ? resolve(path) : undefined));
     this.#tls = tls ?? (caFile || certFile ? {} : undefined);
     this.#log = log;
-    this.#newest = this.#working = this.#load();
+    this.#working = this.#load();
+    this.#newest = this.#working;
   }
 
   /** @type {Send} */
   send = async (url, init, round) => {
     if (this.#age() > RELOAD_MS) this.#reload();
-    const {origin} = new URL(url), isRefused = (this.#newest.refusals.get(origin)?.() ?? Infinity) < REFUSAL_MS;
-    const version = isRefused ? this.#working : this.#newest, headers = new Headers(init.headers);
+    const {origin} = new URL(url);
+    const isRefused = (this.#newest.refusals.get(origin)?.() ?? Infinity) < REFUSAL_MS;
+    const version = isRefused ? this.#working : this.#newest;
+    const headers = new Headers(init.headers);
     if (version.token) headers.set("Authorization", `Bearer ${version.token}`);
     try {
       const response = await send(url, {...init, headers}, round, version.agent);
@@ -162,9 +167,11 @@ class Credentials {
   /** @type {(known?: Version[]) => Version} */
   #load(known = []) {
     try {
-      const contents = this.#paths.map((path) => path && readText(path)), [ca, cert, key, text] = contents;
-      const same = known.find((version) => isDeepStrictEqual(version.contents, contents)), token = text?.trim();
+      const contents = this.#paths.map((path) => path && readText(path));
+      const [ca, cert, key, text] = contents;
+      const same = known.find((version) => isDeepStrictEqual(version.contents, contents));
       if (same) return same;
+      const token = text?.trim();
       checkPem(ca, cert, key);
       check(token === undefined || /^[ -~]{16,256}$/.test(token),
         "an access token has 16 to 256 ASCII characters, saved as UTF-8, or as UTF-16 with a byte order mark");
@@ -187,7 +194,8 @@ class Credentials {
 /** @type {(given: ClientOptions, log: (message: string) => void) => Pick<Cluster, "endpoints" | "init" | "send">} */
 export function connection(given, log) {
   // The variables describe one cluster, so its credentials must not go to other endpoints.
-  const options = given.endpoints === undefined ? withVariables(given, log) : given, endpoints = parseEndpoints(options.endpoints);
+  const options = given.endpoints === undefined ? withVariables(given, log) : given;
+  const endpoints = parseEndpoints(options.endpoints);
   const {caFile, certFile, keyFile, tls, tokenFile, accessToken, dispatcher} = options;
   for (const [name, path] of Object.entries({caFile, certFile, keyFile, tokenFile})) {
     check(typeof (path ?? "") === "string" && !path?.includes("-----BEGIN"), `${name} must be a path; pass contents in tls or accessToken`);

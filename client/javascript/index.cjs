@@ -207,7 +207,8 @@ function noteCluster(cluster, id) {
 function commonCluster(endpoints, replies, seen) {
   const [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
   if (!other) return id;
-  const members = replies.flatMap((reply, index) => reply?.cluster ? `${withoutPassword(endpoints[index])} is in cluster ${reply.cluster}` : []);
+  const urls = endpoints.map(withoutPassword);
+  const members = replies.flatMap((reply, index) => reply?.cluster ? `${urls[index]} is in cluster ${reply.cluster}` : []);
   throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; give endpoints of one cluster only`);
 }
 function mayLeaveCluster({ holds, mayBeQueued, astrayMs }) {
@@ -957,14 +958,16 @@ function parseEndpoints(given) {
   return urls;
 }
 function withVariables(options, log) {
-  const variable = (name) => process.env[`LOCKD_${name}`] || void 0, all = { ...options };
+  const variable = (name) => process.env[`LOCKD_${name}`] || void 0;
+  const all = { ...options };
   if (!all.tls && !all.dispatcher) {
     all.caFile ??= variable("AUTHORITY");
     if (!all.certFile && !all.keyFile) [all.certFile, all.keyFile] = [variable("CERTIFICATE"), variable("KEY")];
   }
   if (!all.accessToken) all.tokenFile ??= variable("TOKEN_FILE");
   const scheme = all.caFile || all.certFile || all.tls || all.dispatcher || all.tokenFile || all.accessToken ? "https" : "http";
-  const listed = entries(variable("ENDPOINTS")), ports = listed.filter((entry) => /^[1-9]\d{0,4}$/.test(entry));
+  const listed = entries(variable("ENDPOINTS"));
+  const ports = listed.filter((entry) => /^[1-9]\d{0,4}$/.test(entry));
   for (const port of ports) log(`skipping the entry ${port} of LOCKD_ENDPOINTS, which is a port without a host`);
   all.endpoints = listed.filter((entry) => !ports.includes(entry)).map((entry) => entry.replace(/^([\w.-]+|\[.+\])(:7420)?$/, `${scheme}://$1:7423`));
   return all;
@@ -1023,13 +1026,16 @@ var Credentials = class {
     this.#paths = [caFile, certFile, keyFile || certFile, tokenFile].map((path) => path ? (0, import_node_path.resolve)(path) : void 0);
     this.#tls = tls ?? (caFile || certFile ? {} : void 0);
     this.#log = log;
-    this.#newest = this.#working = this.#load();
+    this.#working = this.#load();
+    this.#newest = this.#working;
   }
   /** @type {Send} */
   send = async (url, init, round) => {
     if (this.#age() > RELOAD_MS) this.#reload();
-    const { origin } = new URL(url), isRefused = (this.#newest.refusals.get(origin)?.() ?? Infinity) < REFUSAL_MS;
-    const version = isRefused ? this.#working : this.#newest, headers = new Headers(init.headers);
+    const { origin } = new URL(url);
+    const isRefused = (this.#newest.refusals.get(origin)?.() ?? Infinity) < REFUSAL_MS;
+    const version = isRefused ? this.#working : this.#newest;
+    const headers = new Headers(init.headers);
     if (version.token) headers.set("Authorization", `Bearer ${version.token}`);
     try {
       const response = await send(url, { ...init, headers }, round, version.agent);
@@ -1058,9 +1064,11 @@ var Credentials = class {
   /** @type {(known?: Version[]) => Version} */
   #load(known = []) {
     try {
-      const contents = this.#paths.map((path) => path && readText(path)), [ca, cert, key, text2] = contents;
-      const same = known.find((version) => (0, import_node_util3.isDeepStrictEqual)(version.contents, contents)), token = text2?.trim();
+      const contents = this.#paths.map((path) => path && readText(path));
+      const [ca, cert, key, text2] = contents;
+      const same = known.find((version) => (0, import_node_util3.isDeepStrictEqual)(version.contents, contents));
       if (same) return same;
+      const token = text2?.trim();
       checkPem(ca, cert, key);
       check(
         token === void 0 || /^[ -~]{16,256}$/.test(token),
@@ -1081,7 +1089,8 @@ var Credentials = class {
   }
 };
 function connection(given, log) {
-  const options = given.endpoints === void 0 ? withVariables(given, log) : given, endpoints = parseEndpoints(options.endpoints);
+  const options = given.endpoints === void 0 ? withVariables(given, log) : given;
+  const endpoints = parseEndpoints(options.endpoints);
   const { caFile, certFile, keyFile, tls, tokenFile, accessToken, dispatcher } = options;
   for (const [name, path] of Object.entries({ caFile, certFile, keyFile, tokenFile })) {
     check(typeof (path ?? "") === "string" && !path?.includes("-----BEGIN"), `${name} must be a path; pass contents in tls or accessToken`);
@@ -1120,15 +1129,18 @@ function periodOf({ everyMs, period, keepMs }, now) {
     everyMs ? period === void 0 : period && typeof period === "string" && keepMs,
     "once needs either everyMs, or period and keepMs"
   );
-  const every = everyMs || 1, keep = keepMs ?? Math.min(KEEP_PERIODS * every, KEEP_MS_MAX);
-  const early = Math.min(EARLY_MS_MAX, Math.floor(every / 10)), age = (now + early) % every - early;
+  const every = everyMs || 1;
+  const keep = keepMs ?? Math.min(KEEP_PERIODS * every, KEEP_MS_MAX);
+  const early = Math.min(EARLY_MS_MAX, Math.floor(every / 10));
+  const age = (now + early) % every - early;
   check(every <= keep && keep <= KEEP_MS_MAX, "keepMs must be at least everyMs, and both at most 31 days");
   return { key: period ?? new Date(now - age).toISOString().replace(".000", ""), keep, age };
 }
 function keyWarner(log) {
   const warned = /* @__PURE__ */ new Set();
   return (key) => {
-    const isInterval = INTERVAL.test(key), sign = /[$`%]/.exec(key)?.[0];
+    const isInterval = INTERVAL.test(key);
+    const sign = /[$`%]/.exec(key)?.[0];
     const part = isInterval ? key : sign ?? /(?:^|\/)(done\/|failed\/)/.exec(key)?.[1];
     if (!part || warned.has(part)) return;
     warned.add(part);
@@ -1166,11 +1178,26 @@ function markFailure(client, name, key, atLeastMs) {
   return client.withLock(`${name}/failed`, () => touch(client, `${name}/failed/${key}`, { atLeastMs }), { mode: "shared", waitMs: 0 }).catch(() => {
   });
 }
+async function runAndMark(client, lock, job, { name, key, marker, keep, length }) {
+  try {
+    const result = await job(lock, key);
+    refuseGenerator(result);
+    if (Array.isArray(result)) await finish(Array.from(result, (each) => Promise.resolve(each)));
+  } catch (error) {
+    await markFailure(client, name, key, length);
+    throw error;
+  }
+  if (!lock.held()) await markFailure(client, name, key, length);
+  const marked = await mark(client, lock, marker, keep).catch((error) => error);
+  if (marked !== true) throw failure("lost", `the job ran, but the period ${key} is not marked as done, and may run again`, marked);
+}
 async function once(client, name, job, options, warnOfKey) {
   checkOptions(options, [...HOLD_OPTIONS, "everyMs", "period", "keepMs", "waitMs"]);
   check(typeof name === "string" && typeof job === "function", "once needs one name and a function");
-  const { everyMs, period, keepMs, waitMs, ...holdOptions } = options, elapsed = stopwatch();
-  const { key, keep, age } = periodOf({ everyMs, period, keepMs }, Date.now()), marker = `${name}/done/${key}`;
+  const { everyMs, period, keepMs, waitMs, ...holdOptions } = options;
+  const elapsed = stopwatch();
+  const { key, keep, age } = periodOf({ everyMs, period, keepMs }, Date.now());
+  const marker = `${name}/done/${key}`;
   warnOfKey(key);
   if (age < 0) await (0, import_promises6.setTimeout)(1 - age);
   let hasStarted = false;
@@ -1184,18 +1211,8 @@ async function once(client, name, job, options, warnOfKey) {
     hasStarted = true;
     unusedLocks.delete(lock);
     const length = everyMs || Math.max(1, Math.floor(keep / KEEP_PERIODS));
-    try {
-      const result = await job(lock, key);
-      refuseGenerator(result);
-      if (Array.isArray(result)) await finish(Array.from(result, (each) => Promise.resolve(each)));
-    } catch (error) {
-      await markFailure(client, name, key, length);
-      throw error;
-    }
-    if (!lock.held()) await markFailure(client, name, key, length);
-    const marked = await mark(client, lock, marker, keep).catch((error) => error);
-    if (marked === true) return true;
-    throw failure("lost", `the job ran, but the period ${key} is not marked as done, and may run again`, marked);
+    await runAndMark(client, lock, job, { name, key, marker, keep, length });
+    return true;
   };
   return client.withLock(name, async (lock) => {
     const ran = await runUnlessDone(lock);
@@ -1259,7 +1276,8 @@ var Client = class {
   }
   /** @type {api.Client["lock"]} */
   async lock(names, options = {}) {
-    const request = toRequest(names, options), claims = request.locks;
+    const request = toRequest(names, options);
+    const claims = request.locks;
     checkUnicode("the owner", this.#owner);
     const shown = claims.map(({ name }) => JSON.stringify(unescapeText(name))).join(", ");
     const own = (guards.getStore() ?? []).flatMap((lock2) => this.#holds.get(lock2) ?? []);
@@ -1312,16 +1330,15 @@ var Client = class {
     checkOptions(options, HOLD_OPTIONS);
     refuseGenerator(task);
     for (; ; ) {
-      let wasLost = false;
       const term = await this.withLock(name, async (lock) => {
         const stop = AbortSignal.any([lock.signal, options.signal ?? lock.signal]);
         const result = (async () => finish(task(lock, stop)))();
         await result.catch(() => {
         });
-        await lock.release().catch(() => wasLost = true);
-        return { result, stop };
+        const wasLost = await lock.release().then(() => false, () => true);
+        return { result, stop, wasLost };
       }, options);
-      if (!wasLost) {
+      if (!term.wasLost) {
         this.#warnOfGenerator(await term.result, name);
         return await term.result;
       }
@@ -1361,7 +1378,8 @@ var Client = class {
     this.#waits.set(shown, waits);
     waits.count++;
     const warn = (isFirst = true) => {
-      const { problem = "no lockd node replies", heard } = this.#cluster, left = WARNING_DELAY_MS - (heard?.() ?? Infinity);
+      const { problem = "no lockd node replies", heard } = this.#cluster;
+      const left = WARNING_DELAY_MS - (heard?.() ?? Infinity);
       const isHeld = isFirst && this.#holdsAnyOf(claims);
       if (left > 0) timer = setTimeout(warn, left, false);
       if (isHeld === waits.isHeld || !isHeld && left > 0) return;

@@ -62,7 +62,8 @@ export class Client {
 
   /** @type {api.Client["lock"]} */
   async lock(names, options = {}) {
-    const request = toRequest(names, options), claims = request.locks;
+    const request = toRequest(names, options);
+    const claims = request.locks;
     checkUnicode("the owner", this.#owner);
     const shown = claims.map(({name}) => JSON.stringify(unescapeText(name))).join(", ");
     const own = (guards.getStore() ?? []).flatMap((lock) => this.#holds.get(lock) ?? []);
@@ -122,15 +123,14 @@ export class Client {
     checkOptions(options, HOLD_OPTIONS);
     refuseGenerator(task);
     for (;;) {
-      let wasLost = false;
       const term = await this.withLock(name, async (lock) => {
         const stop = AbortSignal.any([lock.signal, options.signal ?? lock.signal]);
         const result = (async () => finish(task(lock, stop)))();
         await result.catch(() => {});
-        await lock.release().catch(() => (wasLost = true));
-        return {result, stop};
+        const wasLost = await lock.release().then(() => false, () => true);
+        return {result, stop, wasLost};
       }, options);
-      if (!wasLost) {
+      if (!term.wasLost) {
         this.#warnOfGenerator(await term.result, name);
         return await term.result;
       }
@@ -175,7 +175,8 @@ export class Client {
     this.#waits.set(shown, waits);
     waits.count++;
     const warn = (isFirst = true) => {
-      const {problem = "no lockd node replies", heard} = this.#cluster, left = WARNING_DELAY_MS - (heard?.() ?? Infinity);
+      const {problem = "no lockd node replies", heard} = this.#cluster;
+      const left = WARNING_DELAY_MS - (heard?.() ?? Infinity);
       const isHeld = isFirst && this.#holdsAnyOf(claims);
       if (left > 0) timer = setTimeout(warn, left, false);
       if (isHeld === waits.isHeld || (!isHeld && left > 0)) return;

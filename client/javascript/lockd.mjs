@@ -17,7 +17,8 @@ import {urlToHttpOptions} from "node:url";
 // ==== core/acquire.mjs ====
 // Gets a grant: polls while the request is queued, confirms the grant, and undoes a request that has failed.
 
-/** @typedef {{lease: string, token: string, fence_floor: string, previous: string, ttl_ms: number, age: () => number, cluster?: string}} Grant */
+/** @typedef {{lease: string, token: string, fence_floor: string, previous: string, ttl_ms: number}} GrantJson */
+/** @typedef {GrantJson & {age: () => number, cluster?: string}} Grant */
 
 const USABLE = 0.9; // The part of the TTL that a holder may use, because NTP can slow both clocks by up to a tenth.
 const OPTIONAL = ["confirm_within_ms", "poll_ms"]; // An older cluster refuses these by name.
@@ -695,7 +696,8 @@ function noteCluster(cluster, id) {
 function commonCluster(endpoints, replies, seen) {
   const [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
   if (!other) return id;
-  const members = replies.flatMap((reply, index) => (reply?.cluster ? `${withoutPassword(endpoints[index])} is in cluster ${reply.cluster}` : []));
+  const urls = endpoints.map(withoutPassword);
+  const members = replies.flatMap((reply, index) => (reply?.cluster ? `${urls[index]} is in cluster ${reply.cluster}` : []));
   throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; `
     + "give endpoints of one cluster only");
 }

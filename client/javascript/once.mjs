@@ -4,6 +4,8 @@ import {failure, finish, stopwatch} from "./core/index.mjs";
 import {HOLD_OPTIONS, check, checkOptions, refuseGenerator} from "./request.mjs";
 
 /** @import {Client, Lock, LockOptions, OnceOptions} from "./types.js" */
+/** @typedef {(lock: Lock, key: string) => unknown} Job */
+/** @typedef {{name: string, key: string, marker: string, keep: number, length: number}} Period */
 
 const KEEP_PERIODS = 3;
 const KEEP_MS_MAX = 31 * 24 * 3600 * 1000;
@@ -24,8 +26,10 @@ export const unusedLocks = new WeakSet();
 export function periodOf({everyMs, period, keepMs}, now) {
   check(everyMs ? period === undefined : period && typeof period === "string" && keepMs,
     "once needs either everyMs, or period and keepMs");
-  const every = everyMs || 1, keep = keepMs ?? Math.min(KEEP_PERIODS * every, KEEP_MS_MAX);
-  const early = Math.min(EARLY_MS_MAX, Math.floor(every / 10)), age = (now + early) % every - early;
+  const every = everyMs || 1;
+  const keep = keepMs ?? Math.min(KEEP_PERIODS * every, KEEP_MS_MAX);
+  const early = Math.min(EARLY_MS_MAX, Math.floor(every / 10));
+  const age = (now + early) % every - early;
   check(every <= keep && keep <= KEEP_MS_MAX, "keepMs must be at least everyMs, and both at most 31 days");
   return {key: period ?? new Date(now - age).toISOString().replace(".000", ""), keep, age};
 }
@@ -37,7 +41,8 @@ export function periodOf({everyMs, period, keepMs}, now) {
 export function keyWarner(log) {
   const warned = new Set();
   return (key) => {
-    const isInterval = INTERVAL.test(key), sign = /[$`%]/.exec(key)?.[0];
+    const isInterval = INTERVAL.test(key);
+    const sign = /[$`%]/.exec(key)?.[0];
     const part = isInterval ? key : sign ?? /(?:^|\/)(done\/|failed\/)/.exec(key)?.[1];
     if (!part || warned.has(part)) return;
     warned.add(part);
@@ -101,14 +106,32 @@ function markFailure(client, name, key, atLeastMs) {
 }
 
 /**
- * @type {(client: Client, name: string, job: (lock: Lock, key: string) => unknown, options: OnceOptions,
- *   warnOfKey: (key: string) => void) => Promise<boolean>}
+ * Runs the job, and marks its period as done or failed.
+ * @type {(client: Client, lock: Lock, job: Job, period: Period) => Promise<void>}
  */
+async function runAndMark(client, lock, job, {name, key, marker, keep, length}) {
+  try {
+    const result = await job(lock, key);
+    refuseGenerator(result);
+    // A lazy query runs at each call of its `then`, so each element is resolved only once.
+    if (Array.isArray(result)) await finish(Array.from(result, (each) => Promise.resolve(each)));
+  } catch (error) {
+    await markFailure(client, name, key, length);
+    throw error;
+  }
+  if (!lock.held()) await markFailure(client, name, key, length);
+  const marked = await mark(client, lock, marker, keep).catch((error) => error);
+  if (marked !== true) throw failure("lost", `the job ran, but the period ${key} is not marked as done, and may run again`, marked);
+}
+
+/** @type {(client: Client, name: string, job: Job, options: OnceOptions, warnOfKey: (key: string) => void) => Promise<boolean>} */
 export async function once(client, name, job, options, warnOfKey) {
   checkOptions(options, [...HOLD_OPTIONS, "everyMs", "period", "keepMs", "waitMs"]);
   check(typeof name === "string" && typeof job === "function", "once needs one name and a function");
-  const {everyMs, period, keepMs, waitMs, ...holdOptions} = options, elapsed = stopwatch();
-  const {key, keep, age} = periodOf({everyMs, period, keepMs}, Date.now()), marker = `${name}/done/${key}`;
+  const {everyMs, period, keepMs, waitMs, ...holdOptions} = options;
+  const elapsed = stopwatch();
+  const {key, keep, age} = periodOf({everyMs, period, keepMs}, Date.now());
+  const marker = `${name}/done/${key}`;
   warnOfKey(key);
   if (age < 0) await sleep(1 - age); // A timer can end a millisecond early.
 
@@ -123,19 +146,8 @@ export async function once(client, name, job, options, warnOfKey) {
     hasStarted = true;
     unusedLocks.delete(lock);
     const length = everyMs || Math.max(1, Math.floor(keep / KEEP_PERIODS));
-    try {
-      const result = await job(lock, key);
-      refuseGenerator(result);
-      // A lazy query runs at each call of its `then`, so each element is resolved only once.
-      if (Array.isArray(result)) await finish(Array.from(result, (each) => Promise.resolve(each)));
-    } catch (error) {
-      await markFailure(client, name, key, length);
-      throw error;
-    }
-    if (!lock.held()) await markFailure(client, name, key, length);
-    const marked = await mark(client, lock, marker, keep).catch((error) => error);
-    if (marked === true) return true;
-    throw failure("lost", `the job ran, but the period ${key} is not marked as done, and may run again`, marked);
+    await runAndMark(client, lock, job, {name, key, marker, keep, length});
+    return true;
   };
   return client.withLock(name, async (lock) => {
     const ran = await runUnlessDone(lock);

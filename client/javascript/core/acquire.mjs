@@ -9,7 +9,8 @@ import {UNDO_MS, undo} from "./release.mjs";
 import {CONFIRM_MS} from "./schedule.mjs";
 
 /** @import {Cluster, LockRequest} from "./cluster.mjs" */
-/** @typedef {{lease: string, token: string, fence_floor: string, previous: string, ttl_ms: number, age: () => number, cluster?: string}} Grant */
+/** @typedef {{lease: string, token: string, fence_floor: string, previous: string, ttl_ms: number}} GrantJson */
+/** @typedef {GrantJson & {age: () => number, cluster?: string}} Grant */
 
 const USABLE = 0.9; // The part of the TTL that a holder may use, because NTP can slow both clocks by up to a tenth.
 const OPTIONAL = ["confirm_within_ms", "poll_ms"]; // An older cluster refuses these by name.

@@ -34,7 +34,8 @@ export function noteCluster(cluster, id) {
 export function commonCluster(endpoints, replies, seen) {
   const [id, other] = new Set([seen, ...replies.map((reply) => reply?.cluster)].filter(Boolean));
   if (!other) return id;
-  const members = replies.flatMap((reply, index) => (reply?.cluster ? `${withoutPassword(endpoints[index])} is in cluster ${reply.cluster}` : []));
+  const urls = endpoints.map(withoutPassword);
+  const members = replies.flatMap((reply, index) => (reply?.cluster ? `${urls[index]} is in cluster ${reply.cluster}` : []));
   throw failure("invalid", `the endpoints belong to several clusters, each of which would grant the same lock: ${members.join(", ")}; `
     + "give endpoints of one cluster only");
 }

@@ -17,4 +17,16 @@ export default [
       "prefer-const": "error",
     },
   },
+  {
+    // The Node.js client has plain statements, one to a line, and functions that fit a screen.
+    files: ["client/javascript/**/*.mjs"],
+    rules: {
+      "max-lines-per-function": ["error", 40],
+      "max-statements-per-line": "error",
+      "no-multi-assign": "error",
+      "no-return-assign": ["error", "always"],
+      "no-sequences": ["error", {allowInParentheses: false}],
+      "one-var": ["error", "never"],
+    },
+  },
 ];

@@ -78,7 +78,10 @@ export const SITUATIONS = {
   },
   restore_during_a_wait: {
     nodes: "ab",
-    script: ({path, now}) => (now > 1000 ? {cluster: "B", after: path === "leases" && now < 68_000 ? 3900 : 10} : path === "leases" && WAITING),
+    script({path, now}) {
+      if (now < 1000) return path === "leases" && WAITING;
+      return {cluster: "B", after: path === "leases" && now < 68_000 ? 3900 : 10};
+    },
     program: (work) => work({wait_ms: -1}),
   },
   slow_handshake: {
