@@ -718,7 +718,11 @@ function isReplacement(id, replies, astrayMs) {
   return isMajority(named.length, replies.length) || astrayMs > FOLLOW_MS;
 }
 
-/** @type {(cluster: Cluster) => Promise<ProbeReplies>} */
+/**
+ * If the machine of an endpoint is down, this keeps the process alive for 10 s, because `fetch` cannot abort a connect. A
+ * connection of our own could be aborted, but it would miss the proxy, CA or credentials of the program's `fetch`.
+ * @type {(cluster: Cluster) => Promise<ProbeReplies>}
+ */
 async function askAllEndpoints(cluster) {
   const done = new AbortController();
   const elapsed = stopwatch();
