@@ -26,10 +26,10 @@ function play({nodes, script, settings, program}) {
     ...settings?.(recorder),
   };
   /** @type {Work} */
-  const work = (request, workMs = 0, cancel) => withLock(cluster, {name: "x", ...request}, async (/** @type {any} */ {signal}) => {
+  const work = (request, workMs = 0) => withLock(cluster, {name: "x", ...request}, async (/** @type {any} */ {signal}) => {
     recorder.note("works");
     await recorder.time.sleep(workMs, null, {signal}).catch(({cause}) => recorder.note(`loses the lock: ${cause.message ?? cause}`));
-  }, cancel);
+  });
   return recorder.record(() => program(work, recorder));
 }
 
