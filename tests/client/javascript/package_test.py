@@ -174,7 +174,7 @@ class Package(SharedClusterTest):
         [tarball] = PROJECT.glob("*.tgz")
         with tarfile.open(tarball) as archive:
             names = {name.removeprefix("package/") for name in archive.getnames()}
-        core = {f"core/{path.name}" for path in (ROOT / "client/javascript/core").glob("*.mjs")}
+        core = {f"core/{path.name}" for path in (ROOT / "client/javascript/core").iterdir()}
         self.assertEqual(names, {"LICENSE", "README.md", "package.json", "types.d.ts", "index.cjs", "index.mjs",
                                  "connection.mjs", "lockd.mjs", "once.mjs", "request.mjs", *core})
         version = json.loads(self.node("-p", 'JSON.stringify(require("lockd-client/package.json").version)'))
