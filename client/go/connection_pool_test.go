@@ -68,6 +68,26 @@ func TestOutdatedListOfOneMemberIsNoMajority(t *testing.T) {
 	})
 }
 
+func TestFollowersWhoseRelaysFailDoNotKeepABalancerFromBeingDialed(t *testing.T) {
+	simulate(t, endpoints("balancer"), func(s *simulation) {
+		s.backends = []string{"a", "b", "c", "a"}
+		s.advertise("", "", "")
+		for _, host := range s.backends {
+			s.nodes[host].reply.(*pb.ServerHello).Leader.ClientAddress = []byte("hidden")
+		}
+		s.nodes["hidden"] = &simulatedNode{isFirewalled: true}
+		s.connect(0)
+		s.onTaken = func(host string) {
+			if host != "a" {
+				s.loseLeader("hidden")
+			}
+		}
+		s.breakLink()
+		s.run(4 * second)
+		s.expectDialsTo("a", 1, 2)
+	})
+}
+
 func TestProxyThatAcceptsADialInVainCostsAFifthOfTheTTL(t *testing.T) {
 	simulate(t, endpoints("a"), func(s *simulation) {
 		s.advertise("a")
@@ -321,9 +341,9 @@ func TestSilentClusterGetsFewDials(t *testing.T) {
 			s.nodes[host] = &simulatedNode{}
 		}
 		s.search(time.Minute)
-		// The silent link stays open, and a member's own address has one dial.
-		s.expectCount("open connections", s.openMax, 1+3*2+3, 1+3*2+3)
-		s.expectDials(6, 200)
+		// The silent link stays open beside two dials of each address.
+		s.expectCount("open connections", s.openMax, 1+6, 1+6*2)
+		s.expectDials(6, 220)
 		for _, host := range strings.Split("abcxyz", "") {
 			s.expectDialsTo(host, 6, 60)
 		}
@@ -338,7 +358,7 @@ func TestBusyNodeMayTakeSecondsForAHello(t *testing.T) {
 		s.breakLink()
 		s.run(4600 * ms)
 		s.expectTaken("a")
-		s.expectDialsTo("a", 1, 1)
+		s.expectDialsTo("a", 1, 3)
 	})
 }
 

@@ -23,7 +23,7 @@ type searchPlan struct {
 func (s *searchPlan) begin(used *link, isFirst bool, now time.Duration) time.Duration {
 	book, endpoints := s.book, s.book.endpoints
 	startAt := max(now, s.retryAt)
-	var endpointTurn, learnedTurn, headStart time.Duration
+	var endpointTurn, learnedTurn time.Duration
 	if isFirst {
 		s.beganAt, learnedTurn = now, step
 	}
@@ -31,8 +31,6 @@ func (s *searchPlan) begin(used *link, isFirst bool, now time.Duration) time.Dur
 		endpointTurn, learnedTurn = step, step
 		if isFirst {
 			startAt = now
-		} else { // The head start grows, so that a near relay that does not work cannot hide a distant leader.
-			headStart = s.backoff
 		}
 	}
 	// A crowd spreads over the nodes. The address that has just failed comes last.
@@ -51,9 +49,7 @@ func (s *searchPlan) begin(used *link, isFirst bool, now time.Duration) time.Dur
 		default:
 			turn, learnedTurn = learnedTurn, learnedTurn+step
 		}
-		if a.dialAt = startAt; turn > 0 {
-			a.dialAt += headStart + turn
-		}
+		a.dialAt = startAt + turn
 	}
 	return startAt
 }

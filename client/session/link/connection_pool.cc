@@ -126,8 +126,6 @@ void ConnectionPool::BeginSearch(LocalTime poll_at, LocalTime dial_at, const Add
   }
   int64_t endpoints = hinted != nullptr ? 1 : 0;
   int64_t learned = hinted != nullptr || is_first ? 1 : 0;
-  // A hint's head start grows, so that a near relay that does not work cannot hide a distant leader.
-  const int64_t head_start_ms = hinted != nullptr && !is_first ? backoff_ms_ : 0;
   for (Address& address : addresses_) {
     address.is_tried = Count([&](const Connection& each) {
                          return each.has_answered() && each.hello.node == address.node;
@@ -136,7 +134,7 @@ void ConnectionPool::BeginSearch(LocalTime poll_at, LocalTime dial_at, const Add
                           : &address == hinted  ? 0
                           : address.is_endpoint ? endpoints++
                                                 : learned++;
-    address.dial_at = AddMs(dial_at, steps > 0 ? head_start_ms + steps * kStepMs : 0);
+    address.dial_at = AddMs(dial_at, steps * kStepMs);
   }
 }
 

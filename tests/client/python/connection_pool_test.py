@@ -50,6 +50,19 @@ class ConnectionPoolTest(CoreTestCase):
         self.run_for(1)
         self.assertEqual(self.attached(), ["b"])
 
+    def test_followers_whose_relays_fail_do_not_keep_a_balancer_from_being_dialed(self) -> None:
+        self.hold_at_a("balancer")
+        self.backends, self.nodes = iter("bca"), {host: polled(host, "a") for host in "abc"}
+        for script in self.nodes.values():
+            script[wire.HELLO].leader.client_address = b"hidden"
+        self.nodes["hidden"], self.firewalled = {}, {"hidden"}
+        self.machine.pool.book.set_members([pb.MemberRecord(node_id=ord(host)) for host in "abc"], self.now)
+        for host in "bc":
+            self.nodes[host][wire.ATTACH] = pb.Error(code=pb.ERROR_CODE_UNAVAILABLE, leader=self.nodes[host][wire.HELLO].leader)
+        self.break_links()
+        self.run_for(4)
+        self.assertEqual(self.attached()[-1], "a")
+
     def test_a_proxy_that_accepts_a_dial_in_vain_costs_a_fifth_of_the_ttl(self) -> None:
         self.nodes["a"] = script = polled("a", "a") | members("a")
         self.acquire(1)
@@ -344,6 +357,11 @@ class ConnectionPoolTest(CoreTestCase):
             self.assert_fails(self.acquire(6 * TTL, wait=5 * TTL), lockd.Unavailable, "b:7420: .*another cluster")
             self.assertEqual({opcode for host, opcode, _ in self.requests if host == "b"}, {wire.HELLO})
             self.assertEqual(sum("skipping b:7420" in each for each in self.machine.outputs.warnings), 1)
+
+    def test_a_second_cluster_may_reply_a_quarter_of_a_second_later(self) -> None:
+        self.start("a,b")
+        self.nodes["b"], self.hello_times = {wire.HELLO: hello(cluster_id=6)}, {"b": 0.25}
+        self.assert_fails(self.acquire(1), lockd.Refused, "2 clusters")
 
     def test_endpoints_that_were_all_down_are_compared_when_they_come_up(self) -> None:
         self.start("a,b")

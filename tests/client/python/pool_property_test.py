@@ -113,7 +113,8 @@ class World:
             connection.was_refused = True
             self.send(link, reply_frame(opcode, request_id, pb.Error(code=pb.ERROR_CODE_NOT_LEADER)))
         else:
-            self.attached_at = self.now if opcode == wire.ATTACH else self.attached_at
+            if opcode == wire.ATTACH:
+                self.attached_at, self.handshakes_until_attach = self.now, self.handshakes
             self.send(link, reply_frame(opcode, request_id, REPLIES[opcode]))
 
     def elect(self, leader):
@@ -167,7 +168,7 @@ class PoolPropertyTest(unittest.TestCase):
             world.run_for(5)
             self.assertGreater(hold.remaining(world.now), 5, fault)
             if world.budget and not hidden and fault in ("kill", "freeze", "step_down") and world.round_trip < 0.1:
-                self.assertEqual(world.handshakes, handshakes, fault)
+                self.assertEqual(world.handshakes_until_attach, handshakes, fault)
                 self.assertTrue(began_at < world.attached_at < began_at + 1.5, fault)
             world.run_for(10)
             world.dead, world.hidden = set(), hidden

@@ -29,8 +29,6 @@ class SearchPlan:
         book.endpoints.sort(key=lambda address: address is used)
         endpoint_turns = itertools.count(1 if book.leader else 0)
         learned_turns = itertools.count(1 if book.leader or is_first else 0)
-        # A hint's head start grows, so that a near relay that does not work cannot hide a distant leader.
-        head_start = self.backoff if book.leader and not is_first else 0
         for address in book:
             address.failure = None
             address.is_tried = any(link.hello and link.node == address.node for link in self._links)
@@ -40,7 +38,7 @@ class SearchPlan:
                 turn = 0
             else:
                 turn = next(endpoint_turns if address.is_endpoint else learned_turns)
-            address.dial_at = start_at + (head_start + turn * STEP if turn else 0)
+            address.dial_at = start_at + turn * STEP
         return start_at
 
     def peers_of(self, address: Address) -> int:

@@ -174,6 +174,29 @@ TEST(ConnectionPool, DoublesADialThatAMemberHasAcceptedOnlyLateAndBeforeItsHands
   }
 }
 
+TEST(ConnectionPool, FollowersWhoseRelaysFailDoNotKeepABalancerFromBeingDialled) {
+  PoolWorld world({"balancer"});
+  world.SetMembers({"", "", ""});
+  world.leader = 3;
+  world.leader_address = "hidden";
+  world.polled = Does::kRelay;
+  world.pool.Start(world.now);
+  uint64_t node = 0;
+  const auto network = [&node](const std::string& address) {
+    if (address != "balancer") return PoolWorld::Node{};
+    ++node;
+    return PoolWorld::Node{node < 3 ? Does::kRelay : Does::kLead, 1, node};
+  };
+  const LocalTime end = AddMs(world.now, 4'000);
+  while (world.now < end && world.Run(3'000, network) && !world.found->hello.leads()) {
+    world.open[world.found->link] = {
+        "balancer", world.now, {Does::kNothing, 1, world.found->hello.node.value()}};
+    world.pool.Search(world.now, {.hint = "hidden"});
+    world.pool.TakeBack(world.now, *std::move(world.found), /*has_served=*/false);
+  }
+  EXPECT_EQ(node, 3u);
+}
+
 TEST(ConnectionPool, TakesAnOutdatedListOfOneMemberForNoMajority) {
   PoolWorld world({"a", "b", "c"});
   world.SetMembers({"a"});

@@ -38,8 +38,6 @@ final class SearchPlan {
     if (book.endpoints.contains(used)) Collections.rotate(book.endpoints, -1 - book.endpoints.indexOf(used)); // It goes last.
     int endpointTurn = hasHint ? 1 : 0;
     int learnedTurn = hasHint || isFirst ? 1 : 0;
-    // A hint's head start grows, so that a near relay that does not work cannot hide a distant leader.
-    long headStart = hasHint && !isFirst ? backoff : 0;
     for (Address address : book.all()) {
       address.failure = null;
       address.isTried = false;
@@ -50,7 +48,7 @@ final class SearchPlan {
       } else if (address != book.leader && probe.clusterId != 0) {
         turn = address.isEndpoint ? endpointTurn++ : learnedTurn++;
       }
-      address.dialAt = turn == 0 ? startAt : startAt + headStart + turn * STEP;
+      address.dialAt = startAt + turn * STEP;
     }
     return startAt;
   }

@@ -57,6 +57,22 @@ public class ConnectionPoolTest {
   }
 
   @Test
+  public void followersWhoseRelaysFailDoNotKeepABalancerFromBeingDialed() {
+    SimulatedClient client = new SimulatedClient("balancer");
+    client.members = List.of("", "", "");
+    client.backends = List.of("a", "b", "c", "a").iterator();
+    for (String host : List.of("a", "b", "c")) {
+      SimulatedClient.Node node = client.put(host, new Reply.Hello(5, host.charAt(0), 'a', "hidden", POLLS, 100, 0));
+      if (!host.equals("a")) node.attachError = failure(Reply.Failure.UNAVAILABLE, "hidden");
+    }
+    client.freeze("hidden");
+    client.firewalled.add("hidden");
+    client.warmUp(10).breakLink();
+    client.run(4000);
+    assertEquals("a", client.taken.get(client.taken.size() - 1));
+  }
+
+  @Test
   public void aProxyThatAcceptsADialInVainCostsAFifthOfTheTtl() {
     SimulatedClient client = new SimulatedClient("a").elect("a", "a", POLLS);
     client.members = List.of("a");
@@ -201,7 +217,7 @@ public class ConnectionPoolTest {
     client.warmUp(10).freeze("abcxyz".split(""));
     client.isSilent = true;
     client.run(60_000);
-    assertEquals("a member's own address has one dial", 3 * 2 + 3, client.openMax);
+    assertEquals("each address has two dials", 6 * 2, client.openMax);
     for (String host : client.nodes.keySet()) assertBetween(6, 60, client.dialsTo(host));
   }
 
