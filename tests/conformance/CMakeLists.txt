@@ -32,4 +32,9 @@ set_tests_properties(conformance/clients conformance/cpp_acquire PROPERTIES LABE
 lockd_python_test(end_table hygiene)
 lockd_python_test(broken_adapters e2e-slow)
 lockd_python_test(random_faults e2e-slow NEEDS namespaces ip nft haproxy setpriv /dev/net/tun USES clock_shim disk_shim)
+# The jobs `go`, `java` and `python` run the other adapters, and broken_spares_test.py.
+set(adapters ${CMAKE_CURRENT_SOURCE_DIR}/adapters)
+lockd_python_test(spares e2e-slow --partial lockctl "cpp='$<TARGET_FILE:conformance_cpp_blocking>'"
+  "python='${adapters}/python_blocking.py'" "lockctl='${adapters}/lockctl.py'"
+  NEEDS namespaces ip nft ss setpriv prlimit USES conformance_cpp_blocking lockctl)
 lockd_python_test(certificate_life_cycle e2e-slow USES conformance_cpp_blocking lockbench)

@@ -86,7 +86,7 @@ class BrokenAdaptersTest(unittest.TestCase):
     def test_a_library_must_support_everything(self) -> None:
         done = run_suite("library=adapters/lockctl.py")
         self.assertEqual(done.returncode, 1)
-        self.assertIn("library lacks ownership, recovery;", done.stderr)
+        self.assertIn("library lacks one-process, ownership, recovery;", done.stderr)
 
     def test_a_wrong_greeting_is_reported(self) -> None:
         done = run_suite("echo=echo ready teleport")

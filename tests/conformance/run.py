@@ -14,6 +14,7 @@ import sys
 import unittest
 from collections import Counter
 from pathlib import Path
+from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -55,14 +56,20 @@ def use_checkout() -> None:
 def main() -> int:
     arguments = parse_arguments()
     use_checkout()
+    from scenarios import SCENARIOS
+    return run_suite(arguments, SCENARIOS)
+
+
+def run_suite(arguments: argparse.Namespace, scenarios: dict[str, Any]) -> int:
+    """Runs the scenarios that the arguments select, prints the results, and returns the exit status."""
     from runner import api_ports
     from runner.adapter import OPTIONAL_FEATURES
     from runner.suite import Job, Status, Suite
     from runner.verdicts import Violation
-    from scenarios import SCENARIOS, ends
+    from scenarios import ends
 
     api_ports.http_proxy = arguments.http_proxy or ""
-    scenarios, names = SCENARIOS, list(arguments.commands)
+    names = list(arguments.commands)
     rivals = names
     if arguments.table:
         scenarios = ends.scenarios(arguments.table == "sample", arguments.balancer)

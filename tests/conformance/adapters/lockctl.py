@@ -101,8 +101,8 @@ def main() -> None:
     clients: dict[str, Open] = {}
     requests: dict[str, Request] = {}
     # Each hold has its own process, and TERM cannot be taken back.
-    emit("ready", "early-close", "election", "exit", "future", "hand-on", "mutex", "one-cluster", "ownership", "patience",
-         "recovery")
+    emit("ready", "early-close", "election", "exit", "future", "hand-on", "mutex", "one-cluster", "one-process", "ownership",
+         "patience", "recovery")
     for command in read_commands():
         match command:
             case Open():

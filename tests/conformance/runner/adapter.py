@@ -14,10 +14,11 @@ from .verdicts import TIMEOUT, Rule, Violation, poll
 # Even a library may lack these. "election" is the option next-term, "term" is form=election, and "term-options" are lock
 # options for it. "one-cluster" keeps all sessions of a client in one cluster, and "patience" waits before following another.
 # "hand-on" is form=handed-on. "spares" are the idle TLS connections that a session keeps to the other nodes by default.
-OPTIONAL_FEATURES = frozenset({"early-close", "election", "exit", "future", "hand-on", "mutex", "native", "once", "one-cluster",
-                               "patience", "spares", "term", "term-options"})
+# "descriptor-limit" notices a lack of descriptors before a socket fails, and "one-process" has all clients in the adapter's process.
+OPTIONAL_FEATURES = frozenset({"descriptor-limit", "early-close", "election", "exit", "future", "hand-on", "mutex", "native", "once",
+                               "one-cluster", "patience", "spares", "term", "term-options"})
 FEATURES = OPTIONAL_FEATURES | {"at-least", "background", "cancel", "dialling", "grace", "jeopardy", "log", "max-hold",
-                                "ownership", "pause", "recovery", "reload", "renewal", "tls"}
+                                "one-process", "ownership", "pause", "recovery", "reload", "renewal", "tls"}
 
 # Receives the event and the fields after the id, on the adapter's reader thread.
 Listener = Callable[[str, list[str]], None]
@@ -91,6 +92,7 @@ class Adapter:
         if end.si_status != 0:
             raise Violation(Rule.WRONG_RESULT,
                             f"{self.name} ended with status or signal {end.si_status}{self._last_words()}")
+        self._log_reader.join(1)
 
     def kill(self) -> None:
         """Kills the adapter's process group. `stop` must still be called."""

@@ -1,0 +1,241 @@
+"""Spare connections follow changes of the members, their hosts and the credentials. spares_test.py runs these scenarios."""
+import signal
+import time
+
+import pki
+from nodes import free_address
+from runner.clients import Request
+from runner.episodes import DEFAULT_TTL
+from runner.programs import (HOSTS, LONGEST_PAUSE, NODES, OUTAGE_TOLERATED, SPARE_RETURN_MAX, AddressedCluster, Program, nft, sockets,
+                             spare_scenario)
+from runner.verdicts import TIMEOUT, Inconclusive, Rule, Violation, poll
+
+_MEMBERS_INTERVAL = 60.0  # between two requests for the list of members
+_CERTIFICATE_LIFETIME = 15.0
+_PAUSE = 3.0
+
+
+def expect_failover_without_dial(program: Program, hold: Request) -> None:
+    program.drop_dials(*NODES)
+    program.kill_leader()
+    program.finish(hold)
+
+
+def reboot(cluster: AddressedCluster, node: int) -> None:
+    """Restarts the node like a host that has lost power: its clients get neither a FIN nor a reset."""
+    port = cluster.port(node)
+    # The firewall swallows each FIN, and its reset makes the kernel forget the node's end of the connection.
+    nft(f"table inet reboot{port} {{ chain input {{ type filter hook input priority 0; tcp sport {port} reject with tcp reset; }}; }}")
+    cluster.kill(node)
+    cluster.nodes[node].wait()
+    if not poll(lambda: all(each.local_port != port for each in sockets())):
+        raise RuntimeError("the kernel keeps connections of a node that was killed")
+    nft(f"delete table inet reboot{port}")
+    cluster.revive(node)
+    cluster.leader()
+
+
+def reboot_unnoticed(program: Program, *nodes: int) -> list[set[int]]:
+    """Reboots these followers, one after the other. Returns the spares, of which the client still believes all to work."""
+    spares = program.spares()
+    program.run.group.together(lambda: [reboot(program.cluster, node) for node in nodes])
+    if program.spares() != spares:
+        raise Inconclusive("the client has noticed the reboot already")
+    return spares
+
+
+def expect_new_spare(program: Program, old: set[int]) -> None:
+    """Expects the first follower, which has just returned, to get a spare that can carry a failover."""
+    program.expect("new spares", lambda: len(program.spares()[0] - old), 1, SPARE_RETURN_MAX)
+    program.expect_connections([1, 1, 1])
+    program.await_handshakes()
+
+
+# Members
+
+
+@spare_scenario(own_cluster=True)
+def removed_member(program: Program) -> None:
+    """The client closes its spare, and does not dial it again."""
+    cluster, removed = program.cluster, program.followers[0]
+
+    def remove() -> None:
+        cluster.freeze(removed)  # Otherwise its exit would close the spare.
+        cluster.ask("member", "remove", str(removed + 1), "--endpoints", *program.leader_only())
+
+    hold = program.hold_with_spares(ttl=2 * DEFAULT_TTL)  # The request for the members may wait for a keep-alive.
+    kept = program.spares()[1]
+    program.run.group.together(remove)
+    program.expect("ports of the spares", program.spares, [set(), kept], _MEMBERS_INTERVAL + TIMEOUT / 2)
+    dials = program.dials()
+    time.sleep(3)  # A lost spare is dialled within 2 s.
+    program.expect("dials", program.dials, dials, 0)
+    program.finish(hold)
+
+
+@spare_scenario(own_cluster=True)
+def other_cluster_at_members_address(program: Program) -> None:
+    """It gets no spare, no session, and no stream of dials."""
+    cluster, node = program.cluster, program.followers[0]
+
+    def replace() -> None:
+        cluster.kill(node)
+        cluster.nodes[node].wait()
+        peer = free_address(cluster.scope).replace("127.0.0.1", HOSTS[node])
+        cluster.start(node, "--peers=", "--cluster-name=other", "--data-dir=other", f"--peer-listen={peer}")
+        cluster.ask("lock", "formed", "--try", "--endpoints", cluster.endpoints[node], "--", "true")
+
+    hold = program.hold_with_spares()
+    program.refuse_dials(node)  # A node that is still forming its cluster names no cluster id.
+    program.run.group.together(replace)
+    program.allow_dials()
+    program.expect_dials_to_end()
+    program.expect_connections([1, 0, 1], 1)
+    program.expect("sessions in the other cluster", lambda: cluster.metric(node, "sessions"), 0, 0)
+    program.finish(hold)
+
+
+# Credentials
+
+
+@spare_scenario()
+def renewed_certificate(program: Program) -> None:
+    """The client replaces one spare at a time, and keeps the connection that it uses."""
+    hold = program.hold_with_spares()
+    used, *old = program.ports()
+
+    def replaced() -> int:
+        return sum(len(now) == 1 and now != before for now, before in zip(program.spares(), old))
+
+    program.install(program.issue())
+    program.expect("whether it has replaced a spare", lambda: replaced() > 0, True)
+    first_at = time.monotonic()
+    program.expect("replaced spares", replaced, 2)
+    if (interval := time.monotonic() - first_at) < 4:  # The checks of the files are at least 10 s apart.
+        raise Violation(Rule.EARLY, f"{hold} has replaced both spares within {interval:.1f} s", OUTAGE_TOLERATED)
+    new = program.spares()
+    program.cluster.revoke(program.certificate, program.followers)  # This would close a spare that has the old certificate.
+    time.sleep(1)
+    program.expect("ports", program.ports, [used, *new], 1)
+    program.finish(hold)
+
+
+@spare_scenario()
+def refused_certificate(program: Program) -> None:
+    """If the nodes refuse a renewed certificate, the spares stay, and no stream of dials follows."""
+    refused = program.issue()
+    program.cluster.revoke(refused, NODES)
+    hold = program.hold_with_spares()
+    spares, dials = program.spares(), program.dials()
+    program.install(refused)
+    program.expect_dial(dials)
+    program.expect_dials_to_end()
+    program.expect_same_spares(spares)
+    program.finish(hold)
+
+
+@spare_scenario(own_cluster=True)
+def expired_certificate(program: Program) -> None:
+    """Spares outlive their certificate, and carry a failover."""
+    expiry = program.install(program.issue(_CERTIFICATE_LIFETIME)).expiry
+    try:
+        hold = program.hold_with_spares()
+    except Violation as violation:
+        # A slow start can outlast the certificate. A client that never keeps spares fails all attempts.
+        raise Inconclusive(str(violation)) from violation
+    spares = program.spares()
+    time.sleep(max(0.0, expiry + LONGEST_PAUSE - time.time()))
+    program.expect_same_spares(spares)
+    expect_failover_without_dial(program, hold)
+
+
+@spare_scenario()
+def broken_certificate_file(program: Program) -> None:
+    """The spares stay."""
+    hold = program.hold_with_spares()
+    spares = program.spares()
+    pki.write(program.cluster.folder / f"{program.principal}.crt", b"no certificate\n")
+    program.expect_dials_to_end()
+    program.expect_same_spares(spares)
+    program.finish(hold)
+
+
+@spare_scenario()
+def revoked_certificate(program: Program) -> None:
+    """The spares end, and no stream of dials follows."""
+    hold = program.hold_with_spares()
+    program.cluster.revoke(program.certificate, program.followers)  # The leader has no such list yet, so the session continues.
+    program.expect_connections([1, 0, 0])
+    program.expect_dials_to_end()
+    program.expect_connections([1, 0, 0], 1)
+    program.finish(hold)
+
+
+# Hosts
+
+
+@spare_scenario(own_cluster=True)
+def rebooted_host(program: Program) -> None:
+    """The client notices that its spare is dead, although it sends nothing on it, and replaces it."""
+    hold = program.hold_with_spares()
+    expect_new_spare(program, reboot_unnoticed(program, program.followers[0])[0])
+    expect_failover_without_dial(program, hold)
+
+
+@spare_scenario(own_cluster=True)
+def failover_to_rebooted_host(program: Program) -> None:
+    """A holder with default settings survives a failover in which all its spares turn out to be dead."""
+    hold = program.hold_with_spares(ttl=0)
+    hold.client.tolerated_outage = DEFAULT_TTL / 3
+    reboot_unnoticed(program, *program.followers)
+    program.kill_leader()
+    time.sleep(DEFAULT_TTL + 1)  # Only a session that was renewed after the fault lives for this long.
+    program.run.expect_recorded(hold)
+    program.release(hold)
+
+
+@spare_scenario(own_cluster=True)
+def restarted_node(program: Program) -> None:
+    """It gets its spare back."""
+    cluster, node = program.cluster, program.followers[0]
+    hold = program.hold_with_spares()
+    old, dials = program.spares()[0], program.dials(node)
+    program.run.group.together(lambda: cluster.kill(node))
+    program.expect_dial(dials, node)  # So the client has to try again.
+    program.run.group.together(lambda: (cluster.revive(node), cluster.leader()))
+    expect_new_spare(program, old)
+    expect_failover_without_dial(program, hold)
+
+
+@spare_scenario(own_cluster=True)
+def all_nodes_stopped(program: Program) -> None:
+    """A holder with default settings survives 3 s of stopped nodes on the connections that it has."""
+    def pause() -> None:
+        for number, wait in (signal.SIGSTOP, _PAUSE), (signal.SIGCONT, DEFAULT_TTL + 1):
+            for node in NODES:
+                program.cluster.nodes[node].send_signal(number)
+            time.sleep(wait)
+
+    hold = program.hold_with_spares(ttl=0)
+    hold.client.tolerated_outage = _PAUSE + OUTAGE_TOLERATED
+    program.drop_dials(*NODES)
+    program.run.group.together(pause)
+    hold.expect_held()
+    program.run.expect_recorded(hold)
+    program.release(hold)
+
+
+@spare_scenario(own_cluster=True)
+def failover_to_unreachable_member(program: Program) -> None:
+    """Each of two holders with default settings reaches only one follower, so one of them needs its spare as a relay."""
+    programs, holds = [program, program.another()], []
+    for each, hidden, counts in zip(programs, program.followers, ([1, 0, 1], [1, 1, 0])):
+        each.drop_dials(hidden)
+        holds.append(each.hold(each.leader_only(), ttl=0))
+        holds[-1].client.tolerated_outage = DEFAULT_TTL / 3
+        each.expect_connections(counts)
+    program.kill_leader()
+    time.sleep(DEFAULT_TTL + 1)
+    for each, hold in zip(programs, holds):
+        each.run.expect_recorded(hold)
+        each.release(hold)
