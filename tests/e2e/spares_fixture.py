@@ -1,26 +1,20 @@
 """The fixture of the tests of spare connections. Each test has three nodes with mutual TLS in a network namespace, which needs root."""
 import contextlib
 import ctypes
-import json
 import os
-import re
 import subprocess
 import time
 import unittest
 from pathlib import Path
 
 import pki
-from lockctl_runs import HOLD, SMALL_LOG, STEADY
+from lockctl_runs import SMALL_LOG
 from nodes import BIN, TIMEOUT, Node, SecureCluster
 
 CLONE_NEWNET = 0x40000000
-CLIENT_GROUP = 4242  # The firewall recognizes the clients under test by this group.
 HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
 PORTS = [7420, 7430, 7440]
-ESTABLISHED, SYN_SENT = 1, 2  # states in /proc/net/tcp
-DEFAULT_TTL = 10
-# This is longer than the pause before the dial of a lost spare, and than the interval between two checks of the credentials.
-LONGEST_PAUSE = 22
+ESTABLISHED = 1  # a state in /proc/net/tcp
 
 
 def run(*words):
@@ -34,7 +28,7 @@ def tcp_sockets():
 
 
 class Hosts(SecureCluster):
-    """Each node has an address other than loopback, and a revocation list of its own. Its leader stays on a loaded machine."""
+    """Each node has an address other than loopback. Its leader stays on a loaded machine."""
 
     def __init__(self, test):
         self.ca = pki.Authority()
@@ -46,13 +40,11 @@ class Hosts(SecureCluster):
         pki.write(self.folder / "authority.crt", self.ca.pem)
         self.ca.node(hosts=["localhost", "127.0.0.1", *HOSTS]).save(self.folder, "node")
         self.ca.client("admin").save(self.folder, "admin")
-        self.certificate = self.ca.client("app").save(self.folder, "app")
-        for node in range(3):
-            pki.write(self.folder / f"crl{node}", self.ca.crl())
+        self.ca.client("app").save(self.folder, "app")
 
     def start(self, node, *flags, programs=None):
         super().start(node, f"--client-listen=0.0.0.0:{PORTS[node]}", f"--client-advertise={self.endpoints[node]}",
-                      f"--crl=crl{node}", *flags, programs=programs)
+                      *flags, programs=programs)
 
 
 class Client(Node):
@@ -63,7 +55,7 @@ class Client(Node):
         hosts = test.hosts
         self._out = hosts.folder / f"{name}.out"
         with open(self._out, "wb") as out:
-            super().__init__(test, hosts.folder, *command, log=name, stdin=subprocess.PIPE, stdout=out, bufsize=0, group=CLIENT_GROUP,
+            super().__init__(test, hosts.folder, *command, log=name, stdin=subprocess.PIPE, stdout=out, bufsize=0,
                              env={**os.environ, "LOCKD_ENDPOINTS": ",".join(hosts.endpoints), **hosts.identity("app")},
                              start_new_session=True)
         test.addCleanup(self.stdin.close)
@@ -83,7 +75,7 @@ class Client(Node):
         self.stdin.write(f"{command}\n".encode())
         return self.line(number)
 
-    def ports(self, node, state=ESTABLISHED):
+    def ports(self, node):
         """Returns the local ports of the connections to this node."""
         self._test.assertIsNone(self.poll(), self.log())
         files = set()
@@ -91,7 +83,7 @@ class Client(Node):
             with contextlib.suppress(FileNotFoundError):
                 files.add(os.readlink(descriptor))
         return {local for local, remote, actual, inode in tcp_sockets()
-                if (remote, actual) == (PORTS[node], state) and f"socket:[{inode}]" in files}
+                if (remote, actual) == (PORTS[node], ESTABLISHED) and f"socket:[{inode}]" in files}
 
     def finish(self):
         """Closes the input. The program must succeed, and must never have warned."""
@@ -105,9 +97,6 @@ class SparesTestCase(unittest.TestCase):
         run("ip", "link", "set", "lo", "up")
         for host in HOSTS:
             run("ip", "address", "add", f"{host}/32", "dev", "lo")
-        run("nft", "add table inet faults; add chain inet faults input { type filter hook input priority 0; }; "
-                   "add chain inet faults dials { type filter hook output priority 0; }; "
-                   f"add rule inet faults dials meta skgid {CLIENT_GROUP} tcp flags == syn counter meta mark set {CLIENT_GROUP}")
         self.hosts = Hosts(self)
         self.leader = self.hosts.leader()
         self.followers = [node for node in range(3) if node != self.leader]
@@ -124,19 +113,9 @@ class SparesTestCase(unittest.TestCase):
     def lock(self, *words, prefix=()):
         return Client(self, *prefix, BIN / "lockctl", "lock", "--timeout=30s", *words)
 
-    def hold(self, name, *flags, timing=STEADY):
-        holder = self.lock(name, *timing, *flags, *HOLD)
-        self.assertEqual(holder.line(0), "up")
-        return holder
-
-    def hold_with_spares(self, **options):
-        holder = self.hold("job", **options)
-        self.await_spares(holder)
-        return holder
-
-    def crowd(self, sessions, prefix=()):
+    def crowd(self, sessions):
         """Returns one process with many sessions. Their locks are job0, job1 and so on."""
-        crowd = Client(self, *prefix, BIN / "e2e_crowd", ",".join(self.hosts.endpoints), "job", str(sessions), "alone")
+        crowd = Client(self, BIN / "e2e_crowd", ",".join(self.hosts.endpoints), "job", str(sessions), "alone")
         self.assertEqual(crowd.line(0), "opened")
         return crowd
 
@@ -145,55 +124,21 @@ class SparesTestCase(unittest.TestCase):
     def spares(self):
         return [self.hosts.metric(node, "spare_connections") for node in self.followers]
 
-    def await_spares(self, client, count=1):
+    def await_spares(self, client, count):
         """Waits until the followers and the client agree on this number of connections to each."""
         self.wait_for(lambda: (self.spares(), [len(client.ports(node)) for node in self.followers]), ([count] * 2, [count] * 2))
 
-    def handshakes(self, nodes=range(3)):
-        return sum(self.hosts.metric(node, "tls_handshakes_total") for node in nodes)
-
-    def dials(self):
-        """Returns how many SYN packets the clients have sent."""
-        return int(re.search(r"packets (\d+)", run("nft", "list chain inet faults dials"))[1])
-
-    def assert_dials_end(self):
-        """Waits for a time without dials that is longer than any pause between two retries."""
-        counts = [self.dials()]
-        start = last = time.monotonic()
-        while time.monotonic() < last + LONGEST_PAUSE:
-            time.sleep(1)
-            if (count := self.dials()) != counts[-1]:
-                counts.append(count)
-                last = time.monotonic()
-                self.assertLess(last - start, TIMEOUT - LONGEST_PAUSE, f"the dials do not end: {counts}")
-
     # Changes to the cluster
-
-    def drop_dials(self, *nodes):
-        for node in nodes:
-            run("nft", f"add rule inet faults input meta mark {CLIENT_GROUP} tcp dport {PORTS[node]} drop")
 
     def restart(self, node, *flags):
         self.hosts.stop(node)
         self.hosts.start(node, *flags)
         self.assertEqual(self.hosts.leader(), self.leader)
 
-    def favour(self, node):
-        """Makes it very likely that this follower wins the next election."""
-        self.restart(next(other for other in self.followers if other != node), "--election-timeout-max=10m")
-
-    def set_policy(self, names=("",), more=""):
-        """Lets `app` use the locks with these prefixes."""
+    def set_policy(self, more):
+        """Lets `app` use all locks."""
         (self.hosts.folder / "policy.toml").write_text(
             '[[rule]]\nwho = ["admin"]\nmay = ["lock", "watch", "unlock", "members", "policy"]\nnames = [""]\n'
-            f'[[rule]]\nwho = ["app"]\nmay = ["lock", "watch"]\nnames = {json.dumps(names)}\n{more}')
+            f'[[rule]]\nwho = ["app"]\nmay = ["lock", "watch"]\nnames = [""]\n{more}')
         self.hosts.ask("policy", "set", "policy.toml")
         self.hosts.leader()
-
-    def assert_survives_failover(self, holder):
-        """Kills the leader. The holder must outlast the default TTL, and then release its lock at the new leader."""
-        self.hosts.kill(self.leader)
-        time.sleep(DEFAULT_TTL + 1)
-        self.hosts.leader()
-        holder.finish()
-        self.assertEqual(self.hosts.ask("lock", "job", "--try", "--", "printenv", "LOCKD_PREVIOUS"), "released\n")
