@@ -66,7 +66,6 @@ class BrokenAdaptersTest(unittest.TestCase):
         self.assertCountEqual({fault for fault, _, _ in CASES}, faults)
         commands = {fault: [sys.executable, str(FOLDER / "adapters/broken.py"), fault] for fault in faults}
         suite = Suite(self, commands | {"python": [sys.executable, str(FOLDER / "adapters/python_blocking.py")]})
-        suite.adapters["KeepsNoSpares"].unsupported -= {"spares"}
         results = suite.run([Job(SCENARIOS[scenario], [fault], ["python"]) for fault, scenario, _ in CASES])
         for result, (fault, scenario, rule) in zip(results, CASES, strict=True):
             with self.subTest(fault=fault, scenario=scenario):

@@ -264,7 +264,7 @@ class UsesOnlyLeader(Client):
     """Drops the followers from its endpoints, and does not learn them from the leader."""
 
     def __init__(self, **options: Any) -> None:
-        mock.patch("lockd.core.finder.LeaderFinder.on_members").start()
+        mock.patch("lockd.core.connection_pool.ConnectionPool.on_members").start()
         super().__init__(**options | {"endpoints": list(filter(is_leader, options["endpoints"].split(",")))})
 
 
@@ -275,7 +275,9 @@ class NeverPolls(Client):
 
 
 class KeepsNoSpares(Client):
-    """lockd.Client keeps none yet. The test runs the scenario although the adapter says so."""
+    def __init__(self, **options: Any) -> None:
+        mock.patch("lockd.core.timers.SPARES_MAX", 0).start()
+        super().__init__(**options)
 
 
 class RefusesRelay(Client):

@@ -107,7 +107,7 @@ async def main() -> None:
     clients: dict[str, lockd.AsyncClient] = {}
     requests: dict[str, Request] = {}
     commands = read_commands()
-    emit("ready", "exit", "spares", "term-options")  # asyncio.run ends all blocks before the process exits.
+    emit("ready", "exit", "term-options")  # asyncio.run ends all blocks before the process exits.
     async with asyncio.TaskGroup() as closing:
         while command := await asyncio.to_thread(lambda: next(commands, None)):
             match command:

@@ -184,7 +184,7 @@ def serve(make_client: Callable[..., Any]) -> None:
             for_main_thread.put(None)
 
     signal.signal(signal.SIGINT, lambda number, frame: None)
-    emit("ready", "spares", "term-options")
+    emit("ready", "term-options")
     threading.Thread(target=dispatch, daemon=True).start()
     while request := for_main_thread.get():
         request.run_interruptibly()
