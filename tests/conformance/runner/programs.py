@@ -34,7 +34,7 @@ STEADY_TTL = 120.0  # No delay ends such a session, and no expiry can pass for a
 SPARE_RETURN_MAX = 30.0  # from the return of a node until it has its spare
 # This is longer than the pause before the dial of a lost spare, and than the interval between two checks of the credentials.
 LONGEST_PAUSE = 22.0
-OUTAGE_TOLERATED = 2.0
+OUTAGE_TOLERATED = 0.5  # A longer stall can start a search, which may dial, and may close spares.
 _LAST_DIALS_MAX = 4  # one for each follower, and a second one if that times out on a loaded machine
 _SAMPLE_INTERVAL = 0.5
 
@@ -228,6 +228,7 @@ class Program:
     def release(self, hold: Request) -> None:
         """Expects the hold to have lasted, and its release to reach the leader."""
         hold.expect_held()
+        self.run.expect_recorded(hold)
         hold.release()
         self.run.expect_gone(hold)
 
@@ -243,6 +244,9 @@ class Program:
         """Ends the process without closing its clients. It must never have logged anything."""
         if "exit" not in self.adapter.unsupported:
             self.adapter.exit()
+        self.expect_empty_log()
+
+    def expect_empty_log(self) -> None:
         if self.adapter.log:
             raise Violation(Rule.WARNING, f"{self.adapter.name} has logged:{self.adapter.log_tail()}", OUTAGE_TOLERATED)
 
@@ -324,9 +328,9 @@ SPARE_SCENARIOS: dict[str, Scenario] = {}
 
 
 def spare_scenario(*, needs: Sequence[str] = (), cluster: ClusterFactory = AddressedCluster,
-                   own_cluster: bool = False) -> Callable[[Callable[[Program], None]], None]:
+                   own_cluster: bool = False) -> Callable[[Callable[[Program], None]], Scenario]:
     """Like `scenario`, but the function gets a Program. If an election that it has not caused fails it, it is repeated."""
-    def register(function: Callable[[Program], None]) -> None:
+    def register(function: Callable[[Program], None]) -> Scenario:
         def with_program(run: Run) -> None:
             program = Program(run, run.group.together(run.cluster.leader))
             try:
@@ -339,4 +343,5 @@ def spare_scenario(*, needs: Sequence[str] = (), cluster: ClusterFactory = Addre
         name = function.__name__
         SPARE_SCENARIOS[name] = Scenario(name, with_program, frozenset({"native", "spares", "tls", *needs}), cluster,
                                          own_cluster, own_process=False)
+        return SPARE_SCENARIOS[name]
     return register

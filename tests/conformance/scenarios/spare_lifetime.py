@@ -24,24 +24,24 @@ def expect_failover_without_dial(program: Program, hold: Request) -> None:
 def reboot(cluster: AddressedCluster, node: int) -> None:
     """Restarts the node like a host that has lost power: its clients get neither a FIN nor a reset."""
     port = cluster.port(node)
+
+    def client_ports() -> set[int]:
+        return {each.local_port for each in sockets() if (each.state, each.remote_port) == ("ESTAB", port)}
+
+    before = client_ports()
     # The firewall swallows each FIN, and its reset makes the kernel forget the node's end of the connection.
     nft(f"table inet reboot{port} {{ chain input {{ type filter hook input priority 0; tcp sport {port} reject with tcp reset; }}; }}")
-    cluster.kill(node)
-    cluster.nodes[node].wait()
-    if not poll(lambda: all(each.local_port != port for each in sockets())):
-        raise RuntimeError("the kernel keeps connections of a node that was killed")
-    nft(f"delete table inet reboot{port}")
+    try:
+        cluster.kill(node)
+        cluster.nodes[node].wait()
+        if not poll(lambda: all(each.local_port != port for each in sockets())):
+            raise RuntimeError("the kernel keeps connections of a node that was killed")
+        if not before <= client_ports():
+            raise Inconclusive("a client has closed its spare during the reboot")
+    finally:
+        nft(f"delete table inet reboot{port}")
     cluster.revive(node)
     cluster.leader()
-
-
-def reboot_unnoticed(program: Program, *nodes: int) -> list[set[int]]:
-    """Reboots these followers, one after the other. Returns the spares, of which the client still believes all to work."""
-    spares = program.spares()
-    program.run.group.together(lambda: [reboot(program.cluster, node) for node in nodes])
-    if program.spares() != spares:
-        raise Inconclusive("the client has noticed the reboot already")
-    return spares
 
 
 def expect_new_spare(program: Program, old: set[int]) -> None:
@@ -178,7 +178,9 @@ def revoked_certificate(program: Program) -> None:
 def rebooted_host(program: Program) -> None:
     """The client notices that its spare is dead, although it sends nothing on it, and replaces it."""
     hold = program.hold_with_spares()
-    expect_new_spare(program, reboot_unnoticed(program, program.followers[0])[0])
+    old = program.spares()[0]
+    program.run.group.together(lambda: reboot(program.cluster, program.followers[0]))
+    expect_new_spare(program, old)
     expect_failover_without_dial(program, hold)
 
 
@@ -187,10 +189,9 @@ def failover_to_rebooted_host(program: Program) -> None:
     """A holder with default settings survives a failover in which all its spares turn out to be dead."""
     hold = program.hold_with_spares(ttl=0)
     hold.client.tolerated_outage = DEFAULT_TTL / 3
-    reboot_unnoticed(program, *program.followers)
+    program.run.group.together(lambda: [reboot(program.cluster, node) for node in program.followers])
     program.kill_leader()
     time.sleep(DEFAULT_TTL + 1)  # Only a session that was renewed after the fault lives for this long.
-    program.run.expect_recorded(hold)
     program.release(hold)
 
 
@@ -217,11 +218,9 @@ def all_nodes_stopped(program: Program) -> None:
             time.sleep(wait)
 
     hold = program.hold_with_spares(ttl=0)
-    hold.client.tolerated_outage = _PAUSE + OUTAGE_TOLERATED
+    hold.client.tolerated_outage = _PAUSE + 2
     program.drop_dials(*NODES)
     program.run.group.together(pause)
-    hold.expect_held()
-    program.run.expect_recorded(hold)
     program.release(hold)
 
 
@@ -237,5 +236,4 @@ def failover_to_unreachable_member(program: Program) -> None:
     program.kill_leader()
     time.sleep(DEFAULT_TTL + 1)
     for each, hold in zip(programs, holds):
-        each.run.expect_recorded(hold)
         each.release(hold)

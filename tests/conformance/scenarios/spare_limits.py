@@ -82,14 +82,13 @@ def lack_of_descriptors(program: Program) -> None:
     program.limit_descriptors(free=10)
     program.allow_dials()
     holds = keep_cycling(holds, LONGEST_PAUSE)
-    knows_limit = "descriptor-limit" not in program.adapter.unsupported
-    if knows_limit:
+    if "descriptor-limit" not in program.adapter.unsupported:
         program.expect_connections([len(holds), 0, 0], _SPARE_DELAY_MAX)
-        holds.append(program.hold(program.leader_only()))
-    program.kill_leader()
-    holds = [cycle(hold) for hold in holds]
-    if knows_limit:
-        program.finish(*holds)
+        program.release(program.hold(program.leader_only()))
+        program.expect_empty_log()
+    program.kill_leader()  # The dials of the searches may use up the descriptors too, which a client may log.
+    for hold in holds:
+        program.release(cycle(hold))
 
 
 @spare_scenario(needs=["one-process"])
