@@ -148,11 +148,15 @@ job_ends() {
   OPENSSL_CONF=/dev/null table_of_ends sample --balancer # See job_overload.
 }
 
+# spares NAME=COMMAND...: spare connections harm nobody. The default job tests C++, lockctl and the blocking Python client.
+spares() { python_test tests/conformance/spares_test.py "$@"; }
+
 # These three run the whole conformance suite.
 job_go() {
   tools/install_packages go
   build_programs
   LOCKD_FUZZ_SECONDS=$((3 * search_minutes)) tests/client/go/run build conformance install platforms fuzz
+  spares go=build/go/bin/conformance_go
   # Debian's Go does not compile the code for newer versions.
   conda newest-go go-nocgo
   PATH=$root/build/newest-go/bin:$PATH CGO_ENABLED=0 tests/client/go/run go test -count=1 -parallel=4 .
@@ -163,6 +167,7 @@ job_java() {
   tools/install_packages java
   build_programs
   client/java/build.sh --full
+  spares java=tests/conformance/adapters/java.sh
   # Debian's JDK has no virtual threads.
   conda jdk openjdk=21.0.10
   build/jdk/bin/java -cp build/java/tools.jar:build/java/tests:/usr/share/java/junit4.jar org.junit.runner.JUnitCore lockd.CostsTest
@@ -180,11 +185,13 @@ job_http() {
   tests/client/javascript/run next
 }
 
-# The Python client under Celery and gunicorn, and on the newest interpreter.
+# The Python client under Celery and gunicorn, and on the newest interpreter. Also the spares of the other adapters in Python.
 job_python() {
   command -v micromamba >/dev/null || die 2 "micromamba is missing; it installs Python from conda-forge"
   tools/install_packages python
-  build_programs
+  build_programs lockd_c_library
+  spares asyncio=tests/conformance/adapters/python_asyncio.py 'c=tests/conformance/adapters/c_ffi.py build/release/lib/liblockd-c.so'
+  python_test tests/conformance/broken_spares_test.py
   python_test tests/client/python/hosts_test.py
   LOCKD_BIN=$root/build/release/bin tests/client/python/newest_python.sh
 }
