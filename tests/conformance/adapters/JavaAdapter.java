@@ -43,7 +43,7 @@ public final class JavaAdapter {
       LockSupport.parkNanos(200_000_000);
       return true;
     });
-    emit("ready", "spares", "term-options");
+    emit("ready", "descriptor-limit", "term-options");
     for (String line = in.readLine(); line != null; line = in.readLine()) {
       String[] fields = line.split(" ");
       String id = fields[1];

@@ -32,7 +32,7 @@ type request struct {
 
 func main() {
 	clients, requests := map[string]*lockd.Client{}, map[string]*request{}
-	output.Println("ready future mutex spares term-options")
+	output.Println("ready future mutex term-options")
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		fields := strings.Fields(lines.Text())
 		for i, field := range fields {

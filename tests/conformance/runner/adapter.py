@@ -13,10 +13,10 @@ from .verdicts import TIMEOUT, Rule, Violation, poll
 
 # Even a library may lack these. "election" is the option next-term, "term" is form=election, and "term-options" are lock
 # options for it. "one-cluster" keeps all sessions of a client in one cluster, and "patience" waits before following another.
-# "hand-on" is form=handed-on. "spares" are the idle TLS connections that a session keeps to the other nodes by default.
-# "descriptor-limit" notices a lack of descriptors before a socket fails, and "one-process" has all clients in the adapter's process.
-OPTIONAL_FEATURES = frozenset({"descriptor-limit", "early-close", "election", "exit", "future", "hand-on", "mutex", "native", "once",
-                               "one-cluster", "patience", "spares", "term", "term-options"})
+# "hand-on" is form=handed-on, and "descriptor-limit" notices a lack of descriptors before a socket fails.
+OPTIONAL_FEATURES = frozenset({"descriptor-limit", "early-close", "election", "exit", "future", "hand-on", "mutex", "native",
+                               "once", "one-cluster", "patience", "term", "term-options"})
+# "one-process" has all clients in the adapter's own process.
 FEATURES = OPTIONAL_FEATURES | {"at-least", "background", "cancel", "dialling", "grace", "jeopardy", "log", "max-hold",
                                 "one-process", "ownership", "pause", "recovery", "reload", "renewal", "tls"}
 

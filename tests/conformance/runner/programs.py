@@ -341,7 +341,7 @@ def spare_scenario(*, needs: Sequence[str] = (), cluster: ClusterFactory = Addre
                 raise
 
         name = function.__name__
-        SPARE_SCENARIOS[name] = Scenario(name, with_program, frozenset({"native", "spares", "tls", *needs}), cluster,
+        SPARE_SCENARIOS[name] = Scenario(name, with_program, frozenset({"native", "tls", *needs}), cluster,
                                          own_cluster, own_process=False)
         return SPARE_SCENARIOS[name]
     return register

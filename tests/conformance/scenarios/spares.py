@@ -67,5 +67,5 @@ def fail_over(run: Run, harm: Callable[[Cluster, int], None], endpoint_count: in
 
 for fault, harm in (("killed", Cluster.kill), ("frozen", Cluster.freeze)):
     for form, endpoint_count in (("all_endpoints", 3), ("one_endpoint", 1)):
-        scenario(f"spares_{fault}_leader_{form}", needs=["tls", "native", "spares"], cluster=MutualTlsCluster, own_cluster=True,
+        scenario(f"spares_{fault}_leader_{form}", needs=["tls", "native"], cluster=MutualTlsCluster, own_cluster=True,
                  own_process=True)(functools.partial(fail_over, harm=harm, endpoint_count=endpoint_count))
