@@ -148,7 +148,7 @@ job_ends() {
   OPENSSL_CONF=/dev/null table_of_ends sample --balancer # See job_overload.
 }
 
-# spares NAME=COMMAND...: spare connections harm nobody. The default job tests C++, lockctl and the blocking Python client.
+# spares NAME=COMMAND...: the scenarios of spare connections. The default job tests C++, lockctl and blocking Python.
 spares() { python_test tests/conformance/spares_test.py "$@"; }
 
 # These three run the whole conformance suite.

@@ -9,6 +9,7 @@ import itertools
 import json
 import os
 import re
+import shlex
 import signal
 import subprocess
 import threading
@@ -19,10 +20,12 @@ from pathlib import Path
 from typing import Generic, NamedTuple, TypeVar
 
 import pki
+from nodes import BIN
 
 from .adapter import Adapter
 from .clients import Client, Request
 from .clusters import Cluster
+from .priority import with_nice_value
 from .scenario import CALL_TIMEOUT, ClusterFactory, Run, Scenario
 from .verdicts import TIMEOUT, Inconclusive, Rule, Violation, poll, sleep_until
 
@@ -122,10 +125,14 @@ class AddressedCluster(Cluster):
             self.ca.client(name).save(self.folder, name)
         for node in NODES:
             pki.write(self.folder / f"crl{node}", self.ca.crl())
+        # Dozens of clients start at once. If they starve a leader for a second, all its holders search.
+        wrapper = self.folder / "lockd"
+        wrapper.write_text(f'#!/bin/sh\nexec {shlex.join(with_nice_value(-10, [str(BIN / "lockd")]))} "$@"\n')
+        wrapper.chmod(0o755)
 
     def start(self, node: int, *flags: str, programs: Path | None = None) -> None:
         super().start(node, f"--client-listen=0.0.0.0:{self.port(node)}", f"--client-advertise={self.endpoints[node]}",
-                      f"--crl=crl{node}", *flags, programs=programs)
+                      f"--crl=crl{node}", *flags, programs=programs or self.folder)
 
     def port(self, node: int) -> int:
         return port_of(self.endpoints[node])

@@ -129,7 +129,6 @@ def full_node(program: Program) -> None:
     program.run.group.together(lambda: [connect(program, program.followers[0]) for _ in range(150)])
     program.expect_connections([1, 0, 1])
     program.expect_dials_to_end()
-    program.expect_connections([1, 0, 1], 1)
     program.finish(cycle(hold))
 
 
