@@ -16,6 +16,7 @@ from unittest import mock
 import lockd
 from lockd import transport
 from lockd.core import timers
+from lockd.core.address_book import AddressBook
 from lockd.core.connection_choice import ConnectionChoice
 from lockd.core.connection_pool import ConnectionPool
 from lockd.core.link import Link, State
@@ -93,7 +94,7 @@ def connect_twice(real: Callable[..., None], pool: ConnectionPool, used: Link, n
 
 
 FAULTS = {
-    "KeepsRemovedMember": replace(SparePlan, "_needs", lambda plan, node: plan.budget > 0 and node != plan._used_node),
+    "KeepsRemovedMember": wrap(AddressBook, "set_members", lambda real, book, *rest: book.members or real(book, *rest)),
     "RetriesRefusedSpare": replace(timers, "REFUSED_SPARE_PAUSE", 2.0),
     "NeverBacksOff": replace(timers, "SPARE_PAUSE_MAX", 1.0),
     "GivesUpLostSpare": wrap(SparePlan, "on_failure", lambda real, plan, link, is_refused, now: real(plan, link, True, now)),
