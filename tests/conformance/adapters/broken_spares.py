@@ -53,7 +53,8 @@ def close(pool: ConnectionPool, spare: Link) -> None:
     pool.due_at = -NEVER
 
 
-def close_spares(spares: Spares, now: float) -> None:
+def close_spares(real: Callable[..., None], spares: Spares, now: float) -> None:
+    real(spares, now)
     for link in spares_of(spares._machine.pool):
         close(spares._machine.pool, link)
 
@@ -99,10 +100,10 @@ FAULTS = {
     "NeverBacksOff": replace(timers, "SPARE_PAUSE_MAX", 1.0),
     "GivesUpLostSpare": wrap(SparePlan, "on_failure", lambda real, plan, link, is_refused, now: real(plan, link, True, now)),
     "WarnsAboutSpares": wrap(SparePlan, "on_failure", warn),
-    "KeepsOldCertificate": replace(Spares, "_replace_outdated_spare", ignore),
-    "ReplacesAllAtOnce": wrap(Spares, "_replace_outdated_spare", replace_all),
+    "KeepsOldCertificate": replace(ConnectionPool, "replace", ignore),
+    "ReplacesAllAtOnce": wrap(Spares, "_on_files_read", replace_all),
     "ClosesBeforeReplacing": replace(ConnectionPool, "replace", close),
-    "ClosesSparesAtEachCheck": replace(Spares, "_replace_outdated_spare", close_spares),
+    "ClosesSparesAtEachCheck": wrap(Spares, "_on_files_read", close_spares),
     "HasNoTcpKeepAlive": replace(transport, "_probe_while_idle", ignore),
     "ReliesOnSpares": wrap(SearchPlan, "is_wanted", lambda real, plan, *arguments: not plan._book.members and real(plan, *arguments)),
     "TakesNoRelay": replace(ConnectionChoice, "relay_at", lambda *arguments: NEVER),
