@@ -1,5 +1,7 @@
 """Spare connections cost few handshakes, and harm neither their process nor its calls. spares_test.py runs these scenarios."""
+import contextlib
 import socket
+import threading
 import time
 import unittest
 from collections.abc import Callable, Sequence
@@ -38,6 +40,21 @@ def small_nodes(scope: unittest.TestCase) -> AddressedCluster:
 def connect(program: Program, node: int) -> socket.socket:
     """Returns a connection of the runner, which lasts until the end of the scenario."""
     return program.run.group.scope.enterContext(socket.create_connection((HOSTS[node], program.cluster.port(node)), TIMEOUT))
+
+
+def keep_full(program: Program, node: int) -> None:
+    """Uses up the node's sockets until the end of the scenario. Further connections take any room that a dial has left."""
+    def trickle() -> None:
+        with contextlib.ExitStack() as connections:
+            while not stopped.wait(0.5):
+                connections.enter_context(socket.create_connection((HOSTS[node], program.cluster.port(node)), TIMEOUT))
+
+    for _ in range(150):
+        connect(program, node)
+    stopped, thread = threading.Event(), threading.Thread(target=trickle)
+    thread.start()
+    program.run.group.scope.addCleanup(thread.join)
+    program.run.group.scope.addCleanup(stopped.set)
 
 
 def cycle(hold: Request) -> Request:
@@ -126,7 +143,7 @@ def limit_of_the_process(program: Program) -> None:
 def full_node(program: Program) -> None:
     """A node that runs out of sockets closes the spare. No stream of dials follows."""
     hold = program.hold_with_spares()
-    program.run.group.together(lambda: [connect(program, program.followers[0]) for _ in range(150)])
+    program.run.group.together(lambda: keep_full(program, program.followers[0]))
     program.expect_connections([1, 0, 1])
     program.expect_dials_to_end()
     program.finish(cycle(hold))
