@@ -22,6 +22,8 @@ CASES = [
     ("ServesHoldersLast", limits.limit_of_the_process, Rule.WRONG_RESULT, "whether the holders have spares"),
     ("KeepsItsShare", limits.limit_of_the_process, Rule.WRONG_RESULT, "expected [32, 32, 32]"),
     ("KeepsTooManySpares", limits.limit_of_the_process, Rule.WRONG_RESULT, "expected [36, 32, 32]"),
+    ("RemembersRefusals", lifetime.certificate_renewed_after_refusal, Rule.WRONG_RESULT, "expected [1, 1, 1]"),
+    ("ReadsFilesBetweenRenewals", lifetime.hanging_certificate_file, Rule.FALSE_LOSS, ""),
     ("KeepsOldCertificate", lifetime.renewed_certificate, Rule.WRONG_RESULT, "whether it has replaced a spare"),
     ("ClosesBeforeReplacing", lifetime.refused_certificate, Rule.WRONG_RESULT, ""),
     ("ClosesSparesAtEachCheck", lifetime.broken_certificate_file, Rule.WRONG_RESULT, ""),

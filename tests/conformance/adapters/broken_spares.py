@@ -53,6 +53,11 @@ def close(pool: ConnectionPool, spare: Link) -> None:
     pool.due_at = -NEVER
 
 
+def read_files(real: Callable[..., float], spares: Spares, has_holds: bool, now: float) -> float:
+    spares._identity.has_changed()
+    return real(spares, has_holds, now)
+
+
 def close_spares(real: Callable[..., None], spares: Spares, now: float) -> None:
     real(spares, now)
     for link in spares_of(spares._machine.pool):
@@ -101,6 +106,8 @@ FAULTS = {
     "GivesUpLostSpare": wrap(SparePlan, "on_failure", lambda real, plan, link, is_refused, now: real(plan, link, True, now)),
     "WarnsAboutSpares": wrap(SparePlan, "on_failure", warn),
     "KeepsOldCertificate": replace(ConnectionPool, "replace", ignore),
+    "ReadsFilesBetweenRenewals": wrap(Spares, "review", read_files),
+    "RemembersRefusals": replace(ConnectionPool, "on_new_credentials", ignore),
     "ReplacesAllAtOnce": wrap(Spares, "_on_files_read", replace_all),
     "ClosesBeforeReplacing": replace(ConnectionPool, "replace", close),
     "ClosesSparesAtEachCheck": wrap(Spares, "_on_files_read", close_spares),

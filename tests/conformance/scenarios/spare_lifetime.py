@@ -1,6 +1,8 @@
 """Spare connections follow changes of the members, their hosts and the credentials. spares_test.py runs these scenarios."""
+import fcntl
 import signal
 import time
+from typing import BinaryIO
 
 import pki
 from nodes import free_address
@@ -19,6 +21,14 @@ def expect_failover_without_dial(program: Program, hold: Request) -> None:
     program.drop_dials(*NODES)
     program.kill_leader()
     program.finish(hold)
+
+
+def takes_lease(file: BinaryIO) -> bool:
+    """A lease makes other processes wait in open(). It cannot be taken while one of them has the file open."""
+    try:
+        return fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK) == 0
+    except BlockingIOError:
+        return False
 
 
 def reboot(cluster: AddressedCluster, node: int) -> None:
@@ -157,6 +167,32 @@ def broken_certificate_file(program: Program) -> None:
     pki.write(program.cluster.folder / f"{program.principal}.crt", b"no certificate\n")
     program.expect_dials_to_end()
     program.expect_same_spares(spares)
+    program.finish(hold)
+
+
+@spare_scenario()
+def hanging_certificate_file(program: Program) -> None:
+    """A holder keeps its lock while the files cannot be opened, as on a network file system whose server is gone."""
+    hold = program.hold_with_spares(ttl=2 * DEFAULT_TTL)
+    with open(program.cluster.folder / f"{program.principal}.crt", "rb+") as file:
+        fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # Another process's open() sends it, and it is ignored by default.
+        if not poll(lambda: takes_lease(file)):
+            raise RuntimeError("the kernel grants no lease on the certificate")
+        time.sleep(LONGEST_PAUSE + 2 * DEFAULT_TTL)  # The kernel ends a lease 45 s after an open().
+    program.finish(hold)
+
+
+@spare_scenario()
+def certificate_renewed_after_refusal(program: Program) -> None:
+    """The spares return without the long pause that follows a refusal."""
+    hold = program.hold_with_spares()
+    dials = [program.dials(node) for node in program.followers]
+    program.cluster.revoke(program.certificate, program.followers)
+    for node, before in zip(program.followers, dials):
+        program.expect_dial(before, node)
+    program.expect_connections([1, 0, 0])
+    program.install(program.issue())
+    program.expect_connections([1, 1, 1], 3 * LONGEST_PAUSE)
     program.finish(hold)
 
 
