@@ -219,43 +219,31 @@ function isReplacement(id, replies, astrayMs) {
   if (named.some((each) => each !== id)) return false;
   return isMajority(named.length, replies.length) || astrayMs > FOLLOW_MS;
 }
-async function askAllEndpoints(cluster) {
+async function askAllEndpoints(cluster, ask) {
   const done = new AbortController();
   const elapsed = stopwatch();
   const limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
   let timer;
   const replies = await Promise.all(cluster.endpoints.map(async (endpoint) => {
-    const reply = await call({ ...cluster, endpoints: [endpoint], triesOnce: true }, PROBE_PATH, void 0, limit, done.signal).catch((error) => error?.attempts ? {} : void 0);
+    const reply = await ask({ ...cluster, endpoints: [endpoint], triesOnce: true }, PROBE_PATH, void 0, limit, done.signal).catch((error) => error?.attempts ? {} : void 0);
     if (reply) timer ??= setTimeout(() => done.abort(), Math.max(PROBE_MS, elapsed()));
     return reply;
   }));
   clearTimeout(timer);
   return replies;
 }
-function probeEndpoints(cluster) {
-  cluster.probe ??= askAllEndpoints(cluster).finally(() => {
+function probeEndpoints(cluster, ask) {
+  cluster.probe ??= askAllEndpoints(cluster, ask).finally(() => {
     cluster.probe = void 0;
   });
   return cluster.probe;
 }
-async function identify(cluster, cancel, seen) {
-  if (cluster.endpoints.length === 1 || cluster.id || cluster.last !== void 0 && !seen) return;
-  cancel?.throwIfAborted();
-  const probe = probeEndpoints(cluster);
-  if (cancel) await Promise.race([probe, pause(CONFIRM_MS, { signal: AbortSignal.any([cancel]), ref: false })]);
-  cancel?.throwIfAborted();
-  const replies = await probe;
-  const id = commonCluster(cluster.endpoints, replies, seen);
-  cluster.id ??= id;
-  const first = replies.findIndex((reply) => reply && reply.cluster === id);
-  if (first >= 0) cluster.last ??= first;
-}
-async function follow(cluster, id, mayBeQueued) {
+async function follow(cluster, id, mayBeQueued, ask) {
   cluster.astray ??= stopwatch();
   const astrayMs = cluster.astray();
   const mayMove = () => cluster.id !== id && mayLeaveCluster({ holds: cluster.holds, mayBeQueued, astrayMs });
   if (!mayMove()) return;
-  const replies = await probeEndpoints(cluster);
+  const replies = await probeEndpoints(cluster, ask);
   if (!mayMove() || !isReplacement(id, replies, astrayMs)) return;
   cluster.id = id;
   cluster.astray = void 0;
@@ -263,7 +251,7 @@ async function follow(cluster, id, mayBeQueued) {
 }
 
 // core/attempt.mjs
-var Attempt = class {
+var CallAttempt = class {
   age = stopwatch();
   // A lease counts from the moment at which its request was sent.
   controller = new AbortController();
@@ -272,9 +260,9 @@ var Attempt = class {
   ended = Promise.resolve();
   /**
    * @param {Cluster} cluster
-   * @param {{path: string, body: any, first: number, number: number, margin: number}} plan see `chooseEndpoint` and `ArrivalMargin`
+   * @param {{path: string, body: any, init?: RequestInit, first: number, number: number, margin: number}} plan see `chooseEndpoint` and `ArrivalMargin`
    */
-  constructor(cluster, { path, body, first, number, margin }) {
+  constructor(cluster, { path, body, init, first, number, margin }) {
     const { index, round } = chooseEndpoint(cluster.endpoints.length, first, number);
     this.number = number;
     this.margin = margin;
@@ -285,9 +273,9 @@ var Attempt = class {
     this.expectedId = expectedCluster(cluster, path, body);
     const deadline = path === "leases" ? notAfter(Date.now(), margin, cluster.skew_ms) : void 0;
     this.init = {
-      ...cluster.init,
+      ...init,
       method: body ? "POST" : "GET",
-      headers: requestHeaders(cluster.init?.headers, deadline, this.expectedId),
+      headers: requestHeaders(init?.headers, deadline, this.expectedId),
       // A framework may give `fetch` a cache, whose reply would renew nothing. Depending on the route, Next.js obeys
       // "no-store", ignores it or throws. So even rounds rely on the unique header Lockd-Attempt alone.
       cache: round % 2 === 0 ? void 0 : (
@@ -330,11 +318,11 @@ async function readReply(response, hasLease) {
 
 // core/handshakes.mjs
 var Handshakes = class {
-  /** @type {{attempt: Attempt, age: () => number} | undefined} the last one that has completed */
+  /** @type {{attempt: CallAttempt, age: () => number} | undefined} the last one that has completed */
   last;
-  /** @type {Set<Attempt>} */
+  /** @type {Set<CallAttempt>} */
   #dialling = /* @__PURE__ */ new Set();
-  /** @type {(attempt: Attempt, socket: import("node:events").EventEmitter) => void} */
+  /** @type {(attempt: CallAttempt, socket: import("node:events").EventEmitter) => void} */
   monitor(attempt, socket) {
     this.#dialling.add(attempt);
     socket.once("secureConnect", () => {
@@ -427,7 +415,10 @@ async function send(url, init, round, agent) {
 // core/call.mjs
 var sentBodies = /* @__PURE__ */ new WeakSet();
 async function call(cluster, path, body, limit, stop) {
-  return new Call(cluster, { path, body, limit, stop }).run();
+  const { reply, problem, error, attempts } = await new Call(cluster, { path, body, limit, stop }).run();
+  if (!reply) throw stop?.reason ?? outage(problem, error);
+  if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), { attempts });
+  return reply;
 }
 var Call = class {
   #cluster;
@@ -440,7 +431,7 @@ var Call = class {
   #elapsed = stopwatch();
   #arrival = new ArrivalMargin();
   #handshakes = new Handshakes();
-  /** @type {Set<Attempt>} A slow attempt stays open, because hanging up would withdraw a wait. */
+  /** @type {Set<CallAttempt>} A slow attempt stays open, because hanging up would withdraw a wait. */
   #open = /* @__PURE__ */ new Set();
   /** @type {Set<string>} the endpoints at which another cluster has replied to a request for a lease */
   #foreign = /* @__PURE__ */ new Set();
@@ -466,11 +457,12 @@ var Call = class {
     const mayOverlap = !body || path === "leases/renew";
     const timeout = attemptTimeout(cluster.ttl_ms, body?.poll_ms);
     const first = cluster.last ?? 0;
+    const init = { ...cluster.init };
     refreshAddresses(cluster.endpoints);
     while (!this.#signal.aborted && this.#left() > 0) {
       const number = ++this.#count.attempts;
-      const attempt = new Attempt(cluster, { path, body, first, number, margin: this.#arrival.next(timeout, this.#left()) });
-      attempt.ended = this.#perform(attempt, mayOverlap);
+      const attempt = new CallAttempt(cluster, { path, body, init, first, number, margin: this.#arrival.next(timeout, this.#left()) });
+      attempt.ended = this.#receive(attempt, this.#send(attempt, mayOverlap));
       if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
       await this.#waitFor(attempt, nextAttemptDelay(cluster, { mayOverlap, timeout, number, elapsed: this.#elapsed() }));
       const handshake = this.#handshakes.last;
@@ -481,18 +473,20 @@ var Call = class {
   #left() {
     return this.#request.limit - this.#elapsed();
   }
-  /** @type {(attempt: Attempt, ms: number) => Promise<unknown>} */
+  /** @type {(attempt: CallAttempt, ms: number) => Promise<unknown>} */
   #waitFor(attempt, ms) {
     return Promise.race([attempt.ended, pause(Math.min(ms, this.#left()), { signal: this.#signal, ref: this.#ref })]);
   }
-  /** @type {(attempt: Attempt, mayOverlap: boolean) => Promise<void>} */
-  async #perform(attempt, mayOverlap) {
-    const init = { ...attempt.init, onCopy: () => this.#count.copies++ };
-    if (mayOverlap) init.onDial = (socket) => this.#handshakes.monitor(attempt, socket);
+  /** @type {(attempt: CallAttempt, mayOverlap: boolean) => Promise<Response>} */
+  #send(attempt, mayOverlap) {
+    const onDial = (socket) => mayOverlap && this.#handshakes.monitor(attempt, socket);
     this.#open.add(attempt);
+    return (this.#cluster.send ?? send)(attempt.url, { ...attempt.init, onDial, onCopy: () => this.#count.copies++ }, attempt.round);
+  }
+  /** @type {(attempt: CallAttempt, response: Promise<Response>) => Promise<void>} */
+  async #receive(attempt, response) {
     try {
-      const response = await (this.#cluster.send ?? send)(attempt.url, init, attempt.round);
-      await this.#onResponse(attempt, response);
+      await this.#onResponse(attempt, await response);
     } catch (error) {
       if (!attempt.controller.signal.aborted) await this.#onFailure(attempt, error);
     } finally {
@@ -500,7 +494,7 @@ var Call = class {
       attempt.controller.abort();
     }
   }
-  /** @type {(attempt: Attempt, response: Response) => Promise<void>} Throws if the attempt has failed. */
+  /** @type {(attempt: CallAttempt, response: Response) => Promise<void>} Throws if the attempt has failed. */
   async #onResponse(attempt, response) {
     const { status, ok } = response;
     const nodeTime = Number(response.headers?.get("Lockd-Time"));
@@ -522,25 +516,25 @@ var Call = class {
     const { body } = this.#request;
     this.#count.unsent++;
     const mayBeQueued = Boolean(body?.wait_ms) && (sentBodies.has(body) || this.#count.attempts > this.#count.unsent);
-    return follow(this.#cluster, id, mayBeQueued);
+    return follow(this.#cluster, id, mayBeQueued, call);
   }
   /**
    * Another cluster knows nothing of the lease, so its reply counts only if it has replaced ours at most endpoints.
-   * @type {(attempt: Attempt, id: string) => void}
+   * @type {(attempt: CallAttempt, id: string) => void}
    */
   #checkClusterOfLease(attempt, id) {
     if (!this.#cluster.id || id === this.#cluster.id) return;
     this.#foreign.add(attempt.endpoint);
     if (!isMajority(this.#foreign.size, new Set(this.#cluster.endpoints).size)) throw new Error("the node belongs to another cluster");
   }
-  /** @type {(attempt: Attempt, reply: object) => void} */
+  /** @type {(attempt: CallAttempt, reply: object) => void} */
   #onReply(attempt, reply) {
     this.#outcome.reply ??= reply;
     Object.assign(this.#cluster, { last: attempt.index, heard: attempt.age, problem: void 0, unanswered: 0 });
     if (this.#request.path === "leases/renew") this.#cluster.renewal_ms = attempt.age();
     this.#done.abort();
   }
-  /** @type {(attempt: Attempt, error: unknown) => Promise<void>} */
+  /** @type {(attempt: CallAttempt, error: unknown) => Promise<void>} */
   async #onFailure(attempt, error) {
     this.#outcome.error = error;
     if (isUnsent(error)) this.#count.unsent++;
@@ -554,15 +548,26 @@ var Call = class {
   #conclude() {
     this.#done.abort();
     for (const attempt of this.#open) attempt.controller.abort();
-    const { body, stop } = this.#request;
+    const { body } = this.#request;
     const { attempts, unsent, copies } = this.#count;
-    const { reply, problem, error } = this.#outcome;
     if (body && attempts > unsent) sentBodies.add(body);
-    if (!reply) throw stop?.reason ?? outage(problem, error);
-    if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), { attempts: attempts + copies - unsent });
-    return reply;
+    return { ...this.#outcome, attempts: attempts + copies - unsent };
   }
 };
+
+// core/first_contact.mjs
+async function identify(cluster, cancel, seen) {
+  if (cluster.endpoints.length === 1 || cluster.id || cluster.last !== void 0 && !seen) return;
+  cancel?.throwIfAborted();
+  const probe = probeEndpoints(cluster, call);
+  if (cancel) await Promise.race([probe, pause(CONFIRM_MS, { signal: AbortSignal.any([cancel]), ref: false })]);
+  cancel?.throwIfAborted();
+  const replies = await probe;
+  const id = commonCluster(cluster.endpoints, replies, seen);
+  cluster.id ??= id;
+  const first = replies.findIndex((reply) => reply && reply.cluster === id);
+  if (first >= 0) cluster.last ??= first;
+}
 
 // core/guards.mjs
 var import_node_util = require("node:util");
@@ -744,11 +749,11 @@ async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
 }
 
 // core/lease.mjs
-async function hold(cluster, request, cancel, listeners = {}) {
+async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased, isUnused } = {}) {
   const waited = stopwatch();
   checkAcquire(cluster, request);
   const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel));
-  const lease = new Lease(cluster, request, grant, listeners);
+  const lease = new Lease(cluster, request, grant, { onJeopardy, onLost, onUnreleased, isUnused });
   const { token, fence_floor: fenceFloor, previous } = grant;
   return { token, fenceFloor, previous, signal: lease.signal, held: () => lease.held(), release: () => lease.release() };
 }
@@ -791,6 +796,7 @@ var Lease = class {
     return !this.signal.aborted;
   }
   async release() {
+    const { onLost, onUnreleased } = this.#listeners;
     const wasHeld = this.held();
     this.#isComplete ||= wasHeld;
     this.#end("it was released");
@@ -804,11 +810,11 @@ var Lease = class {
     if (!wasHeld) throw this.signal.reason;
     if (!error) return;
     if (error.code !== "lost") {
-      this.#listeners.onUnreleased?.(error.message);
+      onUnreleased?.(error.message);
       return;
     }
     if (error.attempts > 1) return;
-    this.#listeners.onLost?.(error.message);
+    onLost?.(error.message);
     throw error;
   }
   #left() {
@@ -844,11 +850,13 @@ var Lease = class {
   #lose(cause) {
     if (this.signal.aborted) return;
     this.#end(cause);
-    this.#listeners.onLost?.(typeof cause === "string" ? cause : cause.message);
+    const { onLost } = this.#listeners;
+    onLost?.(typeof cause === "string" ? cause : cause.message);
   }
   /** @returns {Use} */
   #use() {
-    if (this.#listeners.isUnused?.()) return "unused";
+    const { isUnused } = this.#listeners;
+    if (isUnused?.()) return "unused";
     const isEndedByCluster = this.signal.reason.cause?.code === "lost";
     return this.#isComplete || isEndedByCluster ? void 0 : "lost";
   }

@@ -224,7 +224,7 @@ function notAfter(now, margin, skewMs = 0) {
 // ==== core/attempt.mjs ====
 // One attempt of a call: its request to one endpoint, and the meaning of the response.
 
-class Attempt {
+class CallAttempt {
   age = stopwatch(); // A lease counts from the moment at which its request was sent.
   controller = new AbortController(); // In Node.js 18, `fetch` warns if a hundred requests have shared a signal.
   /** Resolves when the response has been handled, or the pause after a failure is over. */
@@ -232,9 +232,9 @@ class Attempt {
 
   /**
    * @param {Cluster} cluster
-   * @param {{path: string, body: any, first: number, number: number, margin: number}} plan see `chooseEndpoint` and `ArrivalMargin`
+   * @param {{path: string, body: any, init?: RequestInit, first: number, number: number, margin: number}} plan see `chooseEndpoint` and `ArrivalMargin`
    */
-  constructor(cluster, {path, body, first, number, margin}) {
+  constructor(cluster, {path, body, init, first, number, margin}) {
     const {index, round} = chooseEndpoint(cluster.endpoints.length, first, number);
     this.number = number;
     this.margin = margin;
@@ -245,9 +245,9 @@ class Attempt {
     this.expectedId = expectedCluster(cluster, path, body);
     const deadline = path === "leases" ? notAfter(Date.now(), margin, cluster.skew_ms) : undefined;
     this.init = {
-      ...cluster.init,
+      ...init,
       method: body ? "POST" : "GET",
-      headers: requestHeaders(cluster.init?.headers, deadline, this.expectedId),
+      headers: requestHeaders(init?.headers, deadline, this.expectedId),
       // A framework may give `fetch` a cache, whose reply would renew nothing. Depending on the route, Next.js obeys
       // "no-store", ignores it or throws. So even rounds rely on the unique header Lockd-Attempt alone.
       cache: round % 2 === 0 ? undefined : /** @type {const} */ ("no-store"),
@@ -272,7 +272,7 @@ function requestHeaders(given, deadline, clusterId) {
 
 /** @type {(status: number, hasLease: boolean) => boolean} Returns whether a response calls for another attempt. */
 function isTemporary(status, hasLease) {
-  if (status >= 500 || status === 408) return true;
+  if (status >= 500 || status === 408) return true; // Before that, `ArrivalMargin` adapts the deadline to a 408.
   // A holder does not give up its lease because of the limits or the settings of one node or proxy.
   return hasLease && [404, 421, 429].includes(status);
 }
@@ -308,7 +308,11 @@ const sentBodies = new WeakSet();
  * @type {(cluster: Cluster, path: string, body: any, limit: number, stop?: AbortSignal) => Promise<any>}
  */
 async function call(cluster, path, body, limit, stop) {
-  return new Call(cluster, {path, body, limit, stop}).run();
+  const {reply, problem, error, attempts} = await new Call(cluster, {path, body, limit, stop}).run();
+  // The errors are created here, because a stack has only ten frames, and should reach the program.
+  if (!reply) throw stop?.reason ?? outage(problem, error);
+  if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts});
+  return reply;
 }
 
 class Call {
@@ -320,7 +324,7 @@ class Call {
   #elapsed = stopwatch();
   #arrival = new ArrivalMargin();
   #handshakes = new Handshakes();
-  /** @type {Set<Attempt>} A slow attempt stays open, because hanging up would withdraw a wait. */
+  /** @type {Set<CallAttempt>} A slow attempt stays open, because hanging up would withdraw a wait. */
   #open = new Set();
   /** @type {Set<string>} the endpoints at which another cluster has replied to a request for a lease */
   #foreign = new Set();
@@ -348,11 +352,12 @@ class Call {
     const mayOverlap = !body || path === "leases/renew";
     const timeout = attemptTimeout(cluster.ttl_ms, body?.poll_ms);
     const first = cluster.last ?? 0;
+    const init = {...cluster.init};
     refreshAddresses(cluster.endpoints);
     while (!this.#signal.aborted && this.#left() > 0) {
       const number = ++this.#count.attempts;
-      const attempt = new Attempt(cluster, {path, body, first, number, margin: this.#arrival.next(timeout, this.#left())});
-      attempt.ended = this.#perform(attempt, mayOverlap);
+      const attempt = new CallAttempt(cluster, {path, body, init, first, number, margin: this.#arrival.next(timeout, this.#left())});
+      attempt.ended = this.#receive(attempt, this.#send(attempt, mayOverlap));
       if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
       await this.#waitFor(attempt, nextAttemptDelay(cluster, {mayOverlap, timeout, number, elapsed: this.#elapsed()}));
       const handshake = this.#handshakes.last;
@@ -365,20 +370,23 @@ class Call {
     return this.#request.limit - this.#elapsed();
   }
 
-  /** @type {(attempt: Attempt, ms: number) => Promise<unknown>} */
+  /** @type {(attempt: CallAttempt, ms: number) => Promise<unknown>} */
   #waitFor(attempt, ms) {
     return Promise.race([attempt.ended, pause(Math.min(ms, this.#left()), {signal: this.#signal, ref: this.#ref})]);
   }
 
-  /** @type {(attempt: Attempt, mayOverlap: boolean) => Promise<void>} */
-  async #perform(attempt, mayOverlap) {
-    /** @type {SendOptions} */
-    const init = {...attempt.init, onCopy: () => this.#count.copies++};
-    if (mayOverlap) init.onDial = (socket) => this.#handshakes.monitor(attempt, socket);
+  /** @type {(attempt: CallAttempt, mayOverlap: boolean) => Promise<Response>} */
+  #send(attempt, mayOverlap) {
+    /** @type {OnDial} */
+    const onDial = (socket) => mayOverlap && this.#handshakes.monitor(attempt, socket);
     this.#open.add(attempt);
+    return (this.#cluster.send ?? send)(attempt.url, {...attempt.init, onDial, onCopy: () => this.#count.copies++}, attempt.round);
+  }
+
+  /** @type {(attempt: CallAttempt, response: Promise<Response>) => Promise<void>} */
+  async #receive(attempt, response) {
     try {
-      const response = await (this.#cluster.send ?? send)(attempt.url, init, attempt.round);
-      await this.#onResponse(attempt, response);
+      await this.#onResponse(attempt, await response);
     } catch (error) {
       if (!attempt.controller.signal.aborted) await this.#onFailure(attempt, error);
     } finally {
@@ -387,7 +395,7 @@ class Call {
     }
   }
 
-  /** @type {(attempt: Attempt, response: Response) => Promise<void>} Throws if the attempt has failed. */
+  /** @type {(attempt: CallAttempt, response: Response) => Promise<void>} Throws if the attempt has failed. */
   async #onResponse(attempt, response) {
     const {status, ok} = response;
     const nodeTime = Number(response.headers?.get("Lockd-Time"));
@@ -410,12 +418,12 @@ class Call {
     const {body} = this.#request;
     this.#count.unsent++;
     const mayBeQueued = Boolean(body?.wait_ms) && (sentBodies.has(body) || this.#count.attempts > this.#count.unsent);
-    return follow(this.#cluster, id, mayBeQueued);
+    return follow(this.#cluster, id, mayBeQueued, call);
   }
 
   /**
    * Another cluster knows nothing of the lease, so its reply counts only if it has replaced ours at most endpoints.
-   * @type {(attempt: Attempt, id: string) => void}
+   * @type {(attempt: CallAttempt, id: string) => void}
    */
   #checkClusterOfLease(attempt, id) {
     if (!this.#cluster.id || id === this.#cluster.id) return;
@@ -423,7 +431,7 @@ class Call {
     if (!isMajority(this.#foreign.size, new Set(this.#cluster.endpoints).size)) throw new Error("the node belongs to another cluster");
   }
 
-  /** @type {(attempt: Attempt, reply: object) => void} */
+  /** @type {(attempt: CallAttempt, reply: object) => void} */
   #onReply(attempt, reply) {
     this.#outcome.reply ??= reply;
     Object.assign(this.#cluster, {last: attempt.index, heard: attempt.age, problem: undefined, unanswered: 0});
@@ -431,7 +439,7 @@ class Call {
     this.#done.abort();
   }
 
-  /** @type {(attempt: Attempt, error: unknown) => Promise<void>} */
+  /** @type {(attempt: CallAttempt, error: unknown) => Promise<void>} */
   async #onFailure(attempt, error) {
     this.#outcome.error = error;
     if (isUnsent(error)) this.#count.unsent++;
@@ -446,13 +454,10 @@ class Call {
   #conclude() {
     this.#done.abort();
     for (const attempt of this.#open) attempt.controller.abort();
-    const {body, stop} = this.#request;
+    const {body} = this.#request;
     const {attempts, unsent, copies} = this.#count;
-    const {reply, problem, error} = this.#outcome;
     if (body && attempts > unsent) sentBodies.add(body);
-    if (!reply) throw stop?.reason ?? outage(problem, error);
-    if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts: attempts + copies - unsent});
-    return reply;
+    return {...this.#outcome, attempts: attempts + copies - unsent};
   }
 }
 
@@ -511,6 +516,8 @@ const pause = (ms, options) => sleep(Math.max(0, ms), null, options).catch(() =>
  */
 
 /** @typedef {Settings & State} Cluster */
+/** @typedef {Pick<Cluster, "heard" | "astray">} Contact */
+/** @typedef {Pick<Cluster, "id" | "probe" | "triesOnce" | "holds" | "onFollow"> & Contact} Identity */
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest the members of an acquire in the HTTP API */
 
 // ==== core/crowds.mjs ====
@@ -595,6 +602,26 @@ function describeFailure(endpoint, error) {
   return `${shown}: ${String(message || code || error.message).replace(` ${host}`, "")}`;
 }
 
+// ==== core/first_contact.mjs ====
+// Finds the cluster of a new client.
+
+/**
+ * Compares the cluster ids of a new client's endpoints, and chooses a live one. `seen` is the id in another reply.
+ * @type {(cluster: Cluster, cancel?: AbortSignal, seen?: string) => Promise<void>}
+ */
+async function identify(cluster, cancel, seen) {
+  if (cluster.endpoints.length === 1 || cluster.id || (cluster.last !== undefined && !seen)) return;
+  cancel?.throwIfAborted();
+  const probe = probeEndpoints(cluster, call);
+  if (cancel) await Promise.race([probe, pause(CONFIRM_MS, {signal: AbortSignal.any([cancel]), ref: false})]);
+  cancel?.throwIfAborted();
+  const replies = await probe;
+  const id = commonCluster(cluster.endpoints, replies, seen);
+  cluster.id ??= id;
+  const first = replies.findIndex((reply) => reply && reply.cluster === id);
+  if (first >= 0) cluster.last ??= first;
+}
+
 // ==== core/guards.mjs ====
 // The guards: they run code under a lock, and release the lock when that code has finished.
 
@@ -645,12 +672,12 @@ async function withLock(cluster, request, work, cancel) {
 // Limits the TLS handshakes that the overlapping attempts of one call cost.
 
 class Handshakes {
-  /** @type {{attempt: Attempt, age: () => number} | undefined} the last one that has completed */
+  /** @type {{attempt: CallAttempt, age: () => number} | undefined} the last one that has completed */
   last;
-  /** @type {Set<Attempt>} */
+  /** @type {Set<CallAttempt>} */
   #dialling = new Set();
 
-  /** @type {(attempt: Attempt, socket: import("node:events").EventEmitter) => void} */
+  /** @type {(attempt: CallAttempt, socket: import("node:events").EventEmitter) => void} */
   monitor(attempt, socket) {
     this.#dialling.add(attempt);
     socket.once("secureConnect", () => {
@@ -668,6 +695,7 @@ class Handshakes {
 // Decides which cluster the client belongs to, and when it follows a new one. Two clusters would grant the same lock.
 // See "Which cluster" in docs/reference/protocol.md.
 
+/** @typedef {(cluster: Cluster, path: string, body: any, limit: number, stop?: AbortSignal) => Promise<any>} Caller */
 /** @typedef {({cluster?: string} | undefined)[]} ProbeReplies the reply of each endpoint, or undefined if it is dead or slow */
 
 const PROBE_PATH = "openapi.json"; // a read that needs no leader
@@ -721,16 +749,16 @@ function isReplacement(id, replies, astrayMs) {
 /**
  * If the machine of an endpoint is down, this keeps the process alive for 10 s, because `fetch` cannot abort a connect. A
  * connection of our own could be aborted, but it would miss the proxy, CA or credentials of the program's `fetch`.
- * @type {(cluster: Cluster) => Promise<ProbeReplies>}
+ * @type {(cluster: Cluster, ask: Caller) => Promise<ProbeReplies>}
  */
-async function askAllEndpoints(cluster) {
+async function askAllEndpoints(cluster, ask) {
   const done = new AbortController();
   const elapsed = stopwatch();
   const limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
   /** @type {NodeJS.Timeout | undefined} */
   let timer;
   const replies = await Promise.all(cluster.endpoints.map(async (endpoint) => {
-    const reply = await call({...cluster, endpoints: [endpoint], triesOnce: true}, PROBE_PATH, undefined, limit, done.signal)
+    const reply = await ask({...cluster, endpoints: [endpoint], triesOnce: true}, PROBE_PATH, undefined, limit, done.signal)
       .catch((error) => (error?.attempts ? {} : undefined)); // A refusal shows that the endpoint is alive.
     if (reply) timer ??= setTimeout(() => done.abort(), Math.max(PROBE_MS, elapsed()));
     return reply;
@@ -739,41 +767,27 @@ async function askAllEndpoints(cluster) {
   return replies;
 }
 
-/** @type {(cluster: Cluster) => Promise<ProbeReplies>} Asks all endpoints for their cluster id. Concurrent callers share one probe. */
-function probeEndpoints(cluster) {
-  cluster.probe ??= askAllEndpoints(cluster).finally(() => {
+/**
+ * Asks all endpoints for their cluster id. Concurrent callers share one probe. `ask` is `call`, whose module imports this one.
+ * @type {(cluster: Cluster, ask: Caller) => Promise<ProbeReplies>}
+ */
+function probeEndpoints(cluster, ask) {
+  cluster.probe ??= askAllEndpoints(cluster, ask).finally(() => {
     cluster.probe = undefined;
   });
   return cluster.probe;
 }
 
 /**
- * Compares the cluster ids of a new client's endpoints, and chooses a live one. `seen` is the id in another reply.
- * @type {(cluster: Cluster, cancel?: AbortSignal, seen?: string) => Promise<void>}
- */
-async function identify(cluster, cancel, seen) {
-  if (cluster.endpoints.length === 1 || cluster.id || (cluster.last !== undefined && !seen)) return;
-  cancel?.throwIfAborted();
-  const probe = probeEndpoints(cluster);
-  if (cancel) await Promise.race([probe, pause(CONFIRM_MS, {signal: AbortSignal.any([cancel]), ref: false})]);
-  cancel?.throwIfAborted();
-  const replies = await probe;
-  const id = commonCluster(cluster.endpoints, replies, seen);
-  cluster.id ??= id;
-  const first = replies.findIndex((reply) => reply && reply.cluster === id);
-  if (first >= 0) cluster.last ??= first;
-}
-
-/**
  * Moves to the cluster `id`, which has refused a request, if it has replaced the known one.
- * @type {(cluster: Cluster, id: string, mayBeQueued: boolean) => Promise<void>}
+ * @type {(cluster: Cluster, id: string, mayBeQueued: boolean, ask: Caller) => Promise<void>}
  */
-async function follow(cluster, id, mayBeQueued) {
+async function follow(cluster, id, mayBeQueued, ask) {
   cluster.astray ??= stopwatch();
   const astrayMs = cluster.astray();
   const mayMove = () => cluster.id !== id && mayLeaveCluster({holds: cluster.holds, mayBeQueued, astrayMs});
   if (!mayMove()) return;
-  const replies = await probeEndpoints(cluster);
+  const replies = await probeEndpoints(cluster, ask);
   // Meanwhile, another call may have got a lock or moved.
   if (!mayMove() || !isReplacement(id, replies, astrayMs)) return;
   cluster.id = id;
@@ -793,11 +807,11 @@ async function follow(cluster, id, mayBeQueued) {
  * Acquires a lock, and renews it until `release`, which throws the code "lost" if the lock was lost before.
  * @type {(cluster: Cluster, request: LockRequest, cancel?: AbortSignal, listeners?: Listeners) => Promise<Hold>}
  */
-async function hold(cluster, request, cancel, listeners = {}) {
+async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnreleased, isUnused} = {}) {
   const waited = stopwatch();
   checkAcquire(cluster, request);
   const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel));
-  const lease = new Lease(cluster, request, grant, listeners);
+  const lease = new Lease(cluster, request, grant, {onJeopardy, onLost, onUnreleased, isUnused});
   const {token, fence_floor: fenceFloor, previous} = grant;
   return {token, fenceFloor, previous, signal: lease.signal, held: () => lease.held(), release: () => lease.release()};
 }
@@ -844,6 +858,7 @@ class Lease {
   }
 
   async release() {
+    const {onLost, onUnreleased} = this.#listeners;
     const wasHeld = this.held();
     this.#isComplete ||= wasHeld;
     this.#end("it was released");
@@ -856,11 +871,11 @@ class Lease {
     if (!wasHeld) throw this.signal.reason;
     if (!error) return;
     if (error.code !== "lost") {
-      this.#listeners.onUnreleased?.(error.message);
+      onUnreleased?.(error.message);
       return;
     }
     if (error.attempts > 1) return; // A repeated release also gets "lost" if the first attempt has succeeded.
-    this.#listeners.onLost?.(error.message);
+    onLost?.(error.message);
     throw error;
   }
 
@@ -901,12 +916,14 @@ class Lease {
   #lose(cause) {
     if (this.signal.aborted) return;
     this.#end(cause);
-    this.#listeners.onLost?.(typeof cause === "string" ? cause : cause.message);
+    const {onLost} = this.#listeners;
+    onLost?.(typeof cause === "string" ? cause : cause.message);
   }
 
   /** @returns {Use} */
   #use() {
-    if (this.#listeners.isUnused?.()) return "unused";
+    const {isUnused} = this.#listeners;
+    if (isUnused?.()) return "unused";
     // After a 410, the cluster knows how the lease has ended, and a plain release confirms a revocation.
     const isEndedByCluster = this.signal.reason.cause?.code === "lost";
     return this.#isComplete || isEndedByCluster ? undefined : "lost";
@@ -1064,16 +1081,17 @@ const delayAfterHandshake = (timeout, handshakeAge) => REACHED * timeout - hands
 // ==== core/transport.mjs ====
 // Carries one HTTP request: through `fetch`, through the user's dispatcher, or over a connection of our own.
 
+/** @typedef {(socket: import("node:net").Socket) => unknown} OnDial */
 /**
  * @typedef {object} Extras
  * @property {any} [dispatcher] an Agent of undici
  * @property {string} [endpoint] the endpoint with its password, which the URL lacks
  * @property {boolean} [isDirect] if set, the request bypasses `fetch` and does not keep the process alive
- * @property {(socket: import("node:net").Socket) => unknown} [onDial] called when the TLS agent opens a connection
+ * @property {OnDial} [onDial] called when the TLS agent opens a connection
  * @property {() => unknown} [onCopy] called when the request is sent a second time
  */
-/** @typedef {RequestInit & Extras & {headers: Headers, signal: AbortSignal}} SendOptions */
-/** @typedef {(url: string, init: SendOptions, round: number, agent?: https.Agent) => Promise<Response>} Send */
+/** @typedef {RequestInit & Extras & {headers: Headers, signal: AbortSignal}} Attempt the options of one request */
+/** @typedef {(url: string, init: Attempt, round: number, agent?: https.Agent) => Promise<Response>} Send */
 
 /** @type {(status: number, content: string, headers?: Record<string, string>) => Response} */
 function toResponse(status, content, {"lockd-time": time = "", "lockd-cluster": id = ""} = {}) {
@@ -1082,7 +1100,7 @@ function toResponse(status, content, {"lockd-time": time = "", "lockd-cluster": 
 
 /**
  * Like `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
- * @type {(url: string, init: SendOptions, address?: string) => Promise<Response>}
+ * @type {(url: string, init: Attempt, address?: string) => Promise<Response>}
  */
 async function dispatch(url, init, address) {
   const {dispatcher, method, body, signal} = init;
@@ -1101,7 +1119,7 @@ async function dispatch(url, init, address) {
 
 /**
  * Sends a request without `fetch`, which can neither be given an address nor report a handshake.
- * @type {(url: string, init: SendOptions, agent?: https.Agent, address?: string) => Promise<Response>}
+ * @type {(url: string, init: Attempt, agent?: https.Agent, address?: string) => Promise<Response>}
  */
 async function sendDirectly(url, init, agent, address) {
   const {protocol, host, hostname} = new URL(url);
@@ -1135,7 +1153,7 @@ async function sendDirectly(url, init, agent, address) {
 
 /**
  * Sends a request by name, and also to a known address if the look-up stalls. Only a success of the copy counts.
- * @type {(url: string, init: SendOptions, name: string) => Promise<Response>}
+ * @type {(url: string, init: Attempt, name: string) => Promise<Response>}
  */
 function sendWithCopy(url, init, name) {
   const first = dispatch(url, init);
@@ -1175,7 +1193,7 @@ async function send(url, init, round, agent) {
 export {call};
 export {stopwatch};
 export {failure, refusePasswords, withoutPassword};
-export {finish, guard, withLock};
 export {identify};
+export {finish, guard, withLock};
 export {hold};
 export {send};

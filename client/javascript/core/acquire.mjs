@@ -4,7 +4,7 @@ import {call, sentBodies} from "./call.mjs";
 import {pause} from "./clock.mjs";
 import {pace} from "./crowds.mjs";
 import {failure} from "./errors.mjs";
-import {identify} from "./identity.mjs";
+import {identify} from "./first_contact.mjs";
 import {UNDO_MS, undo} from "./release.mjs";
 import {CONFIRM_MS} from "./schedule.mjs";
 

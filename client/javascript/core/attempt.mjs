@@ -8,7 +8,7 @@ import {chooseEndpoint} from "./schedule.mjs";
 
 /** @import {Cluster} from "./cluster.mjs" */
 
-export class Attempt {
+export class CallAttempt {
   age = stopwatch(); // A lease counts from the moment at which its request was sent.
   controller = new AbortController(); // In Node.js 18, `fetch` warns if a hundred requests have shared a signal.
   /** Resolves when the response has been handled, or the pause after a failure is over. */
@@ -16,9 +16,9 @@ export class Attempt {
 
   /**
    * @param {Cluster} cluster
-   * @param {{path: string, body: any, first: number, number: number, margin: number}} plan see `chooseEndpoint` and `ArrivalMargin`
+   * @param {{path: string, body: any, init?: RequestInit, first: number, number: number, margin: number}} plan see `chooseEndpoint` and `ArrivalMargin`
    */
-  constructor(cluster, {path, body, first, number, margin}) {
+  constructor(cluster, {path, body, init, first, number, margin}) {
     const {index, round} = chooseEndpoint(cluster.endpoints.length, first, number);
     this.number = number;
     this.margin = margin;
@@ -29,9 +29,9 @@ export class Attempt {
     this.expectedId = expectedCluster(cluster, path, body);
     const deadline = path === "leases" ? notAfter(Date.now(), margin, cluster.skew_ms) : undefined;
     this.init = {
-      ...cluster.init,
+      ...init,
       method: body ? "POST" : "GET",
-      headers: requestHeaders(cluster.init?.headers, deadline, this.expectedId),
+      headers: requestHeaders(init?.headers, deadline, this.expectedId),
       // A framework may give `fetch` a cache, whose reply would renew nothing. Depending on the route, Next.js obeys
       // "no-store", ignores it or throws. So even rounds rely on the unique header Lockd-Attempt alone.
       cache: round % 2 === 0 ? undefined : /** @type {const} */ ("no-store"),
@@ -56,7 +56,7 @@ function requestHeaders(given, deadline, clusterId) {
 
 /** @type {(status: number, hasLease: boolean) => boolean} Returns whether a response calls for another attempt. */
 export function isTemporary(status, hasLease) {
-  if (status >= 500 || status === 408) return true;
+  if (status >= 500 || status === 408) return true; // Before that, `ArrivalMargin` adapts the deadline to a 408.
   // A holder does not give up its lease because of the limits or the settings of one node or proxy.
   return hasLease && [404, 421, 429].includes(status);
 }

@@ -3,7 +3,7 @@ import {setMaxListeners} from "node:events";
 import {setTimeout as sleep} from "node:timers/promises";
 import {refreshAddresses} from "./addresses.mjs";
 import {ArrivalMargin} from "./arrival.mjs";
-import {Attempt, isUnsent, readReply} from "./attempt.mjs";
+import {CallAttempt, isUnsent, readReply} from "./attempt.mjs";
 import {pause, stopwatch} from "./clock.mjs";
 import {describeFailure, failure, outage} from "./errors.mjs";
 import {Handshakes} from "./handshakes.mjs";
@@ -12,7 +12,7 @@ import {FAILURE_PAUSE_MS, attemptTimeout, delayAfterHandshake, nextAttemptDelay}
 import {send} from "./transport.mjs";
 
 /** @import {Cluster} from "./cluster.mjs" */
-/** @import {Extras, SendOptions} from "./transport.mjs" */
+/** @import {Extras, OnDial} from "./transport.mjs" */
 
 /** @type {WeakSet<object>} the bodies that may have reached a node */
 export const sentBodies = new WeakSet();
@@ -23,7 +23,11 @@ export const sentBodies = new WeakSet();
  * @type {(cluster: Cluster, path: string, body: any, limit: number, stop?: AbortSignal) => Promise<any>}
  */
 export async function call(cluster, path, body, limit, stop) {
-  return new Call(cluster, {path, body, limit, stop}).run();
+  const {reply, problem, error, attempts} = await new Call(cluster, {path, body, limit, stop}).run();
+  // The errors are created here, because a stack has only ten frames, and should reach the program.
+  if (!reply) throw stop?.reason ?? outage(problem, error);
+  if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts});
+  return reply;
 }
 
 class Call {
@@ -35,7 +39,7 @@ class Call {
   #elapsed = stopwatch();
   #arrival = new ArrivalMargin();
   #handshakes = new Handshakes();
-  /** @type {Set<Attempt>} A slow attempt stays open, because hanging up would withdraw a wait. */
+  /** @type {Set<CallAttempt>} A slow attempt stays open, because hanging up would withdraw a wait. */
   #open = new Set();
   /** @type {Set<string>} the endpoints at which another cluster has replied to a request for a lease */
   #foreign = new Set();
@@ -63,11 +67,12 @@ class Call {
     const mayOverlap = !body || path === "leases/renew";
     const timeout = attemptTimeout(cluster.ttl_ms, body?.poll_ms);
     const first = cluster.last ?? 0;
+    const init = {...cluster.init};
     refreshAddresses(cluster.endpoints);
     while (!this.#signal.aborted && this.#left() > 0) {
       const number = ++this.#count.attempts;
-      const attempt = new Attempt(cluster, {path, body, first, number, margin: this.#arrival.next(timeout, this.#left())});
-      attempt.ended = this.#perform(attempt, mayOverlap);
+      const attempt = new CallAttempt(cluster, {path, body, init, first, number, margin: this.#arrival.next(timeout, this.#left())});
+      attempt.ended = this.#receive(attempt, this.#send(attempt, mayOverlap));
       if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
       await this.#waitFor(attempt, nextAttemptDelay(cluster, {mayOverlap, timeout, number, elapsed: this.#elapsed()}));
       const handshake = this.#handshakes.last;
@@ -80,20 +85,23 @@ class Call {
     return this.#request.limit - this.#elapsed();
   }
 
-  /** @type {(attempt: Attempt, ms: number) => Promise<unknown>} */
+  /** @type {(attempt: CallAttempt, ms: number) => Promise<unknown>} */
   #waitFor(attempt, ms) {
     return Promise.race([attempt.ended, pause(Math.min(ms, this.#left()), {signal: this.#signal, ref: this.#ref})]);
   }
 
-  /** @type {(attempt: Attempt, mayOverlap: boolean) => Promise<void>} */
-  async #perform(attempt, mayOverlap) {
-    /** @type {SendOptions} */
-    const init = {...attempt.init, onCopy: () => this.#count.copies++};
-    if (mayOverlap) init.onDial = (socket) => this.#handshakes.monitor(attempt, socket);
+  /** @type {(attempt: CallAttempt, mayOverlap: boolean) => Promise<Response>} */
+  #send(attempt, mayOverlap) {
+    /** @type {OnDial} */
+    const onDial = (socket) => mayOverlap && this.#handshakes.monitor(attempt, socket);
     this.#open.add(attempt);
+    return (this.#cluster.send ?? send)(attempt.url, {...attempt.init, onDial, onCopy: () => this.#count.copies++}, attempt.round);
+  }
+
+  /** @type {(attempt: CallAttempt, response: Promise<Response>) => Promise<void>} */
+  async #receive(attempt, response) {
     try {
-      const response = await (this.#cluster.send ?? send)(attempt.url, init, attempt.round);
-      await this.#onResponse(attempt, response);
+      await this.#onResponse(attempt, await response);
     } catch (error) {
       if (!attempt.controller.signal.aborted) await this.#onFailure(attempt, error);
     } finally {
@@ -102,7 +110,7 @@ class Call {
     }
   }
 
-  /** @type {(attempt: Attempt, response: Response) => Promise<void>} Throws if the attempt has failed. */
+  /** @type {(attempt: CallAttempt, response: Response) => Promise<void>} Throws if the attempt has failed. */
   async #onResponse(attempt, response) {
     const {status, ok} = response;
     const nodeTime = Number(response.headers?.get("Lockd-Time"));
@@ -125,12 +133,12 @@ class Call {
     const {body} = this.#request;
     this.#count.unsent++;
     const mayBeQueued = Boolean(body?.wait_ms) && (sentBodies.has(body) || this.#count.attempts > this.#count.unsent);
-    return follow(this.#cluster, id, mayBeQueued);
+    return follow(this.#cluster, id, mayBeQueued, call);
   }
 
   /**
    * Another cluster knows nothing of the lease, so its reply counts only if it has replaced ours at most endpoints.
-   * @type {(attempt: Attempt, id: string) => void}
+   * @type {(attempt: CallAttempt, id: string) => void}
    */
   #checkClusterOfLease(attempt, id) {
     if (!this.#cluster.id || id === this.#cluster.id) return;
@@ -138,7 +146,7 @@ class Call {
     if (!isMajority(this.#foreign.size, new Set(this.#cluster.endpoints).size)) throw new Error("the node belongs to another cluster");
   }
 
-  /** @type {(attempt: Attempt, reply: object) => void} */
+  /** @type {(attempt: CallAttempt, reply: object) => void} */
   #onReply(attempt, reply) {
     this.#outcome.reply ??= reply;
     Object.assign(this.#cluster, {last: attempt.index, heard: attempt.age, problem: undefined, unanswered: 0});
@@ -146,7 +154,7 @@ class Call {
     this.#done.abort();
   }
 
-  /** @type {(attempt: Attempt, error: unknown) => Promise<void>} */
+  /** @type {(attempt: CallAttempt, error: unknown) => Promise<void>} */
   async #onFailure(attempt, error) {
     this.#outcome.error = error;
     if (isUnsent(error)) this.#count.unsent++;
@@ -161,12 +169,9 @@ class Call {
   #conclude() {
     this.#done.abort();
     for (const attempt of this.#open) attempt.controller.abort();
-    const {body, stop} = this.#request;
+    const {body} = this.#request;
     const {attempts, unsent, copies} = this.#count;
-    const {reply, problem, error} = this.#outcome;
     if (body && attempts > unsent) sentBodies.add(body);
-    if (!reply) throw stop?.reason ?? outage(problem, error);
-    if (!reply.ok) throw Object.assign(failure(reply.error, reply.message), {attempts: attempts + copies - unsent});
-    return reply;
+    return {...this.#outcome, attempts: attempts + copies - unsent};
   }
 }

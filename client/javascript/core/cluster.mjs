@@ -30,4 +30,6 @@
  */
 
 /** @typedef {Settings & State} Cluster */
+/** @typedef {Pick<Cluster, "heard" | "astray">} Contact */
+/** @typedef {Pick<Cluster, "id" | "probe" | "triesOnce" | "holds" | "onFollow"> & Contact} Identity */
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest the members of an acquire in the HTTP API */

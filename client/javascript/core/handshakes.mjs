@@ -1,15 +1,15 @@
 // Limits the TLS handshakes that the overlapping attempts of one call cost.
 import {stopwatch} from "./clock.mjs";
 
-/** @import {Attempt} from "./attempt.mjs" */
+/** @import {CallAttempt} from "./attempt.mjs" */
 
 export class Handshakes {
-  /** @type {{attempt: Attempt, age: () => number} | undefined} the last one that has completed */
+  /** @type {{attempt: CallAttempt, age: () => number} | undefined} the last one that has completed */
   last;
-  /** @type {Set<Attempt>} */
+  /** @type {Set<CallAttempt>} */
   #dialling = new Set();
 
-  /** @type {(attempt: Attempt, socket: import("node:events").EventEmitter) => void} */
+  /** @type {(attempt: CallAttempt, socket: import("node:events").EventEmitter) => void} */
   monitor(attempt, socket) {
     this.#dialling.add(attempt);
     socket.once("secureConnect", () => {

@@ -1,11 +1,11 @@
 // Decides which cluster the client belongs to, and when it follows a new one. Two clusters would grant the same lock.
 // See "Which cluster" in docs/reference/protocol.md.
-import {call} from "./call.mjs";
-import {pause, stopwatch} from "./clock.mjs";
+import {stopwatch} from "./clock.mjs";
 import {failure, withoutPassword} from "./errors.mjs";
 import {CONFIRM_MS} from "./schedule.mjs";
 
 /** @import {Cluster} from "./cluster.mjs" */
+/** @typedef {(cluster: Cluster, path: string, body: any, limit: number, stop?: AbortSignal) => Promise<any>} Caller */
 /** @typedef {({cluster?: string} | undefined)[]} ProbeReplies the reply of each endpoint, or undefined if it is dead or slow */
 
 export const PROBE_PATH = "openapi.json"; // a read that needs no leader
@@ -59,16 +59,16 @@ export function isReplacement(id, replies, astrayMs) {
 /**
  * If the machine of an endpoint is down, this keeps the process alive for 10 s, because `fetch` cannot abort a connect. A
  * connection of our own could be aborted, but it would miss the proxy, CA or credentials of the program's `fetch`.
- * @type {(cluster: Cluster) => Promise<ProbeReplies>}
+ * @type {(cluster: Cluster, ask: Caller) => Promise<ProbeReplies>}
  */
-async function askAllEndpoints(cluster) {
+async function askAllEndpoints(cluster, ask) {
   const done = new AbortController();
   const elapsed = stopwatch();
   const limit = Math.min(cluster.timeout_ms ?? Infinity, cluster.ttl_ms, CONFIRM_MS) / 4;
   /** @type {NodeJS.Timeout | undefined} */
   let timer;
   const replies = await Promise.all(cluster.endpoints.map(async (endpoint) => {
-    const reply = await call({...cluster, endpoints: [endpoint], triesOnce: true}, PROBE_PATH, undefined, limit, done.signal)
+    const reply = await ask({...cluster, endpoints: [endpoint], triesOnce: true}, PROBE_PATH, undefined, limit, done.signal)
       .catch((error) => (error?.attempts ? {} : undefined)); // A refusal shows that the endpoint is alive.
     if (reply) timer ??= setTimeout(() => done.abort(), Math.max(PROBE_MS, elapsed()));
     return reply;
@@ -77,41 +77,27 @@ async function askAllEndpoints(cluster) {
   return replies;
 }
 
-/** @type {(cluster: Cluster) => Promise<ProbeReplies>} Asks all endpoints for their cluster id. Concurrent callers share one probe. */
-function probeEndpoints(cluster) {
-  cluster.probe ??= askAllEndpoints(cluster).finally(() => {
+/**
+ * Asks all endpoints for their cluster id. Concurrent callers share one probe. `ask` is `call`, whose module imports this one.
+ * @type {(cluster: Cluster, ask: Caller) => Promise<ProbeReplies>}
+ */
+export function probeEndpoints(cluster, ask) {
+  cluster.probe ??= askAllEndpoints(cluster, ask).finally(() => {
     cluster.probe = undefined;
   });
   return cluster.probe;
 }
 
 /**
- * Compares the cluster ids of a new client's endpoints, and chooses a live one. `seen` is the id in another reply.
- * @type {(cluster: Cluster, cancel?: AbortSignal, seen?: string) => Promise<void>}
- */
-export async function identify(cluster, cancel, seen) {
-  if (cluster.endpoints.length === 1 || cluster.id || (cluster.last !== undefined && !seen)) return;
-  cancel?.throwIfAborted();
-  const probe = probeEndpoints(cluster);
-  if (cancel) await Promise.race([probe, pause(CONFIRM_MS, {signal: AbortSignal.any([cancel]), ref: false})]);
-  cancel?.throwIfAborted();
-  const replies = await probe;
-  const id = commonCluster(cluster.endpoints, replies, seen);
-  cluster.id ??= id;
-  const first = replies.findIndex((reply) => reply && reply.cluster === id);
-  if (first >= 0) cluster.last ??= first;
-}
-
-/**
  * Moves to the cluster `id`, which has refused a request, if it has replaced the known one.
- * @type {(cluster: Cluster, id: string, mayBeQueued: boolean) => Promise<void>}
+ * @type {(cluster: Cluster, id: string, mayBeQueued: boolean, ask: Caller) => Promise<void>}
  */
-export async function follow(cluster, id, mayBeQueued) {
+export async function follow(cluster, id, mayBeQueued, ask) {
   cluster.astray ??= stopwatch();
   const astrayMs = cluster.astray();
   const mayMove = () => cluster.id !== id && mayLeaveCluster({holds: cluster.holds, mayBeQueued, astrayMs});
   if (!mayMove()) return;
-  const replies = await probeEndpoints(cluster);
+  const replies = await probeEndpoints(cluster, ask);
   // Meanwhile, another call may have got a lock or moved.
   if (!mayMove() || !isReplacement(id, replies, astrayMs)) return;
   cluster.id = id;

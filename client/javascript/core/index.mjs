@@ -3,7 +3,7 @@
 export {call} from "./call.mjs";
 export {stopwatch} from "./clock.mjs";
 export {failure, refusePasswords, withoutPassword} from "./errors.mjs";
+export {identify} from "./first_contact.mjs";
 export {finish, guard, withLock} from "./guards.mjs";
-export {identify} from "./identity.mjs";
 export {hold} from "./lease.mjs";
 export {send} from "./transport.mjs";

@@ -21,11 +21,11 @@ import {CONFIRM_MS} from "./schedule.mjs";
  * Acquires a lock, and renews it until `release`, which throws the code "lost" if the lock was lost before.
  * @type {(cluster: Cluster, request: LockRequest, cancel?: AbortSignal, listeners?: Listeners) => Promise<Hold>}
  */
-export async function hold(cluster, request, cancel, listeners = {}) {
+export async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnreleased, isUnused} = {}) {
   const waited = stopwatch();
   checkAcquire(cluster, request);
   const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel));
-  const lease = new Lease(cluster, request, grant, listeners);
+  const lease = new Lease(cluster, request, grant, {onJeopardy, onLost, onUnreleased, isUnused});
   const {token, fence_floor: fenceFloor, previous} = grant;
   return {token, fenceFloor, previous, signal: lease.signal, held: () => lease.held(), release: () => lease.release()};
 }
@@ -72,6 +72,7 @@ class Lease {
   }
 
   async release() {
+    const {onLost, onUnreleased} = this.#listeners;
     const wasHeld = this.held();
     this.#isComplete ||= wasHeld;
     this.#end("it was released");
@@ -84,11 +85,11 @@ class Lease {
     if (!wasHeld) throw this.signal.reason;
     if (!error) return;
     if (error.code !== "lost") {
-      this.#listeners.onUnreleased?.(error.message);
+      onUnreleased?.(error.message);
       return;
     }
     if (error.attempts > 1) return; // A repeated release also gets "lost" if the first attempt has succeeded.
-    this.#listeners.onLost?.(error.message);
+    onLost?.(error.message);
     throw error;
   }
 
@@ -129,12 +130,14 @@ class Lease {
   #lose(cause) {
     if (this.signal.aborted) return;
     this.#end(cause);
-    this.#listeners.onLost?.(typeof cause === "string" ? cause : cause.message);
+    const {onLost} = this.#listeners;
+    onLost?.(typeof cause === "string" ? cause : cause.message);
   }
 
   /** @returns {Use} */
   #use() {
-    if (this.#listeners.isUnused?.()) return "unused";
+    const {isUnused} = this.#listeners;
+    if (isUnused?.()) return "unused";
     // After a 410, the cluster knows how the lease has ended, and a plain release confirms a revocation.
     const isEndedByCluster = this.signal.reason.cause?.code === "lost";
     return this.#isComplete || isEndedByCluster ? undefined : "lost";

@@ -6,16 +6,17 @@ import {setTimeout as sleep} from "node:timers/promises";
 import {urlToHttpOptions} from "node:url";
 import {LOOKUP_MS, knownAddresses, lookUp, lookUpForSocket, nameIn} from "./addresses.mjs";
 
+/** @typedef {(socket: import("node:net").Socket) => unknown} OnDial */
 /**
  * @typedef {object} Extras
  * @property {any} [dispatcher] an Agent of undici
  * @property {string} [endpoint] the endpoint with its password, which the URL lacks
  * @property {boolean} [isDirect] if set, the request bypasses `fetch` and does not keep the process alive
- * @property {(socket: import("node:net").Socket) => unknown} [onDial] called when the TLS agent opens a connection
+ * @property {OnDial} [onDial] called when the TLS agent opens a connection
  * @property {() => unknown} [onCopy] called when the request is sent a second time
  */
-/** @typedef {RequestInit & Extras & {headers: Headers, signal: AbortSignal}} SendOptions */
-/** @typedef {(url: string, init: SendOptions, round: number, agent?: https.Agent) => Promise<Response>} Send */
+/** @typedef {RequestInit & Extras & {headers: Headers, signal: AbortSignal}} Attempt the options of one request */
+/** @typedef {(url: string, init: Attempt, round: number, agent?: https.Agent) => Promise<Response>} Send */
 
 /** @type {(status: number, content: string, headers?: Record<string, string>) => Response} */
 function toResponse(status, content, {"lockd-time": time = "", "lockd-cluster": id = ""} = {}) {
@@ -24,7 +25,7 @@ function toResponse(status, content, {"lockd-time": time = "", "lockd-cluster": 
 
 /**
  * Like `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
- * @type {(url: string, init: SendOptions, address?: string) => Promise<Response>}
+ * @type {(url: string, init: Attempt, address?: string) => Promise<Response>}
  */
 async function dispatch(url, init, address) {
   const {dispatcher, method, body, signal} = init;
@@ -43,7 +44,7 @@ async function dispatch(url, init, address) {
 
 /**
  * Sends a request without `fetch`, which can neither be given an address nor report a handshake.
- * @type {(url: string, init: SendOptions, agent?: https.Agent, address?: string) => Promise<Response>}
+ * @type {(url: string, init: Attempt, agent?: https.Agent, address?: string) => Promise<Response>}
  */
 async function sendDirectly(url, init, agent, address) {
   const {protocol, host, hostname} = new URL(url);
@@ -77,7 +78,7 @@ async function sendDirectly(url, init, agent, address) {
 
 /**
  * Sends a request by name, and also to a known address if the look-up stalls. Only a success of the copy counts.
- * @type {(url: string, init: SendOptions, name: string) => Promise<Response>}
+ * @type {(url: string, init: Attempt, name: string) => Promise<Response>}
  */
 function sendWithCopy(url, init, name) {
   const first = dispatch(url, init);

@@ -1,12 +1,15 @@
 // The decisions of client/javascript/core that need no I/O. Each row is a case.
 import assert from "node:assert/strict";
 import {EventEmitter} from "node:events";
+import {readFileSync} from "node:fs";
 import {test} from "node:test";
 import {needsConfirmation} from "../../../client/javascript/core/acquire.mjs";
 import {ArrivalMargin, notAfter} from "../../../client/javascript/core/arrival.mjs";
-import {Attempt, isTemporary, isUnsent} from "../../../client/javascript/core/attempt.mjs";
+import {CallAttempt, isTemporary, isUnsent} from "../../../client/javascript/core/attempt.mjs";
+import {call} from "../../../client/javascript/core/call.mjs";
 import {Handshakes} from "../../../client/javascript/core/handshakes.mjs";
 import {commonCluster, expectedCluster, isReplacement, mayLeaveCluster} from "../../../client/javascript/core/identity.mjs";
+import {hold} from "../../../client/javascript/core/lease.mjs";
 import {attemptTimeout, chooseEndpoint, delayAfterHandshake, nextAttemptDelay} from "../../../client/javascript/core/schedule.mjs";
 
 const CLUSTER = {endpoints: ["http://a", "http://user:secret@b", "http://c"], ttl_ms: 10_000};
@@ -152,7 +155,7 @@ table("a grant is renewed before the work, unless it is fresh and has the full T
 test("only the first handshake ends the other dials", () => {
   const handshakes = new Handshakes();
   const dial = () => {
-    const attempt = new Attempt(CLUSTER, {path: "leases/renew", body: {lease: "L"}, first: 0, number: 1, margin: 0});
+    const attempt = new CallAttempt(CLUSTER, {path: "leases/renew", body: {lease: "L"}, first: 0, number: 1, margin: 0});
     const socket = new EventEmitter();
     handshakes.monitor(attempt, socket);
     return {attempt, complete: () => socket.emit("secureConnect")};
@@ -163,4 +166,60 @@ test("only the first handshake ends the other dials", () => {
   late[0].complete();
   assert.deepEqual([...early, ...late].map(({attempt}) => attempt.controller.signal.aborted), [true, false, true, false, false]);
   assert.equal(handshakes.last?.attempt, late[0].attempt);
+});
+
+test("the modules import each other in no cycle, about which bundlers would warn", () => {
+  /** @type {(path: string[]) => void} */
+  const visit = (path) => {
+    const source = readFileSync(new URL(`../../../client/javascript/core/${path.at(-1)}`, import.meta.url), "utf8");
+    for (const [, name] of source.matchAll(/^(?:import|export) .* from "\.\/(.*)";$/gm)) {
+      assert.ok(!path.includes(name), [...path, name].join(" -> "));
+      visit([...path, name]);
+    }
+  };
+  visit(["index.mjs"]);
+});
+
+/** @type {(reply: (url: string, init: any) => any) => any} Returns a cluster with a transport of its own. */
+const scripted = (reply) => ({endpoints: ["http://a"], ttl_ms: 3_600_000, send: reply});
+const granting = async () => Response.json({lease: "L", token: "1", ttl_ms: 3_600_000});
+
+test("a refusal is created in `call`, so that its short stack reaches the program", async () => {
+  const error = await call(scripted(async () => Response.json({error: "busy"}, {status: 409})), "leases", {}, 60_000).catch((each) => each);
+  assert.match(error.stack.split("\n")[2], /^ +at call /);
+});
+
+test("a transport that throws at once ends the call", async () => {
+  const cluster = scripted(() => {
+    throw new RangeError("a bug");
+  });
+  await assert.rejects(call(cluster, "leases", {}, 2000), RangeError);
+});
+
+test("all attempts of a call have the same options, and `onDial`", async () => {
+  /** @type {unknown[]} */
+  const seen = [];
+  const cluster = scripted(async (_, init) => {
+    seen.push([init.headers.get("Version"), typeof init.onDial]);
+    cluster.init = {headers: {Version: "2"}};
+    return Response.json({}, {status: seen.length === 1 ? 503 : 200});
+  });
+  cluster.init = {headers: {Version: "1"}};
+  await call(cluster, "leases", {}, 60_000);
+  assert.deepEqual(seen, [["1", "function"], ["1", "function"]]);
+});
+
+test("`hold` reads its listeners once, and calls them unbound", async () => {
+  /** @type {unknown[]} */
+  const callers = [];
+  const listeners = {
+    isUnused() {
+      callers.push(this);
+      return false;
+    },
+  };
+  const lock = await hold(scripted(granting), {name: "a"}, undefined, listeners);
+  listeners.isUnused = () => assert.fail("a later listener was called");
+  await lock.release();
+  assert.deepEqual(callers, [undefined]);
 });
