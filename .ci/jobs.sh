@@ -318,6 +318,7 @@ job_measurements() {
   tests/bench/compare/tests/figures.sh $bin
   tests/bench/languages/compare.py $bin --rounds=1 --waiters=500 --java-warmup=1
   unshare --net tests/bench/failover/measure.py $bin --kills=1 --case=fast
+  unshare --net tests/bench/failover/survivors.py $bin --jobs=5 --failure=kill
   unshare --net tests/bench/failover/far_member.py $bin --locks=10000 --rate=1000
   tests/bench/failover/pauses.sh --each=1 --failure='crash of the leader'
   tools/release x86_64

@@ -285,7 +285,7 @@ func (p *connectionPool) onConnected(l *link, now time.Duration) {
 	l.overdueAt = l.since + overdue + 3*p.roundTrip
 	pause := step
 	if l.address.isOwn { // The member is busy or frozen, unless a proxy has accepted the connection in vain.
-		pause = max(step, p.choice.leaderPatience)
+		pause = clamp(2*p.choice.leaderPatience, step, leaderPatienceMax)
 	}
 	l.address.dialAt = max(l.address.dialAt, l.since+pause+3*p.roundTrip)
 }

@@ -88,7 +88,7 @@ func TestFollowersWhoseRelaysFailDoNotKeepABalancerFromBeingDialed(t *testing.T)
 	})
 }
 
-func TestProxyThatAcceptsADialInVainCostsAFifthOfTheTTL(t *testing.T) {
+func TestProxyThatAcceptsADialInVainCostsTwoSeconds(t *testing.T) {
 	simulate(t, endpoints("a"), func(s *simulation) {
 		s.advertise("a")
 		s.connect(0)

@@ -47,7 +47,8 @@ class Addresses:
         `timeout` applies to each address, so every old address of a node that has moved could cost that much time.
         Each call begins at the next address, because a frozen node still accepts connections.
         """
-        self.look_up()
+        if not (self._known and self._endpoint.is_ip_address()):
+            self.look_up()
         is_resolved = self._is_idle.wait(max(0, self._late_at - time.monotonic()) if self._known else timeout)
         if not is_resolved and not self._known:
             raise TimeoutError("the name server does not answer")

@@ -226,7 +226,9 @@ class Driver:
                 if not (hold := self._revoked.popleft()[1]).block:  # The application may never release it.
                     machine.submit(Release(hold), now)
             review_at = network.spares.review(bool(self._holds), now)
-            wake_at = min(machine.step(now), review_at)
+            wake_at = machine.step(now)
+            if wake_at == NEVER:  # Otherwise, the loop runs once a second anyway.
+                wake_at = review_at
             network.execute(now)
             if self._report(now):
                 wake_at = now

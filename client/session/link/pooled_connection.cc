@@ -86,7 +86,8 @@ std::string ConnectionPool::OnConnected(LocalTime now, LinkId link, const LinkId
   if (Address* const address = FindAddress(dial->address)) {
     // A member that has accepted a connection is busy or frozen, unless a proxy has done so in vain.
     const int64_t pause_ns =
-        std::max(kStepMs * kNanosPerMilli, address->is_own ? leader_patience_ns_ : 0);
+        std::clamp(address->is_own ? 2 * leader_patience_ns_ : 0, kStepMs * kNanosPerMilli,
+                   kLeaderPatienceMsMax * kNanosPerMilli);
     address->dial_at = std::max(address->dial_at, dial->since + pause_ns + 3 * round_trip_ns_);
   }
   dial->is_parking = ParksAt(dial->address) && !is_searching();

@@ -63,7 +63,7 @@ class ConnectionPoolTest(CoreTestCase):
         self.run_for(4)
         self.assertEqual(self.attached()[-1], "a")
 
-    def test_a_proxy_that_accepts_a_dial_in_vain_costs_a_fifth_of_the_ttl(self) -> None:
+    def test_a_proxy_that_accepts_a_dial_in_vain_costs_two_seconds(self) -> None:
         self.nodes["a"] = script = polled("a", "a") | members("a")
         self.acquire(1)
         self.nodes["a"] = FROZEN

@@ -186,6 +186,12 @@ class SparesTest(CoreTestCase):
         self.run_for(2 * TTL)
         self.assertEqual((hold.loss, self.attached(), self.link_to("a")), ("", [], next(iter(links))))
 
+    def test_three_seconds_of_silence_cost_one_dial_for_each_node(self):
+        self.hold_with_spares(grace=5)
+        self.nodes = dict.fromkeys("abc", FROZEN)
+        self.run_for(3)
+        self.assertEqual(sorted(self.dialed()), list("abc"))
+
     def test_dead_spares_delay_the_dials_by_a_tenth_of_the_ttl_or_grace(self):
         for grace, delay in ((0, 1), (3, 0.3)):
             self.hold_with_spares(grace=grace)

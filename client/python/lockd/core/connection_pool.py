@@ -208,7 +208,7 @@ class ConnectionPool:
         dial.due_at = dial.since + self._limit(dial) + 3 * round_trip
         dial.overdue_at = dial.since + timers.OVERDUE + 3 * self._round_trip
         # A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
-        pause = max(STEP, self._leader_patience if dial.address.is_own else 0)
+        pause = clamp(2 * self._leader_patience if dial.address.is_own else 0, STEP, timers.LEADER_PATIENCE_MAX)
         dial.address.dial_at = max(dial.address.dial_at, dial.since + pause + 3 * self._round_trip)
 
     def on_handshake(self, dial: Link, has_holds: bool, now: float) -> None:

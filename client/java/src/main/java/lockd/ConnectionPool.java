@@ -214,7 +214,7 @@ final class ConnectionPool {
     dial.dueAt = dial.since + limit(dial) + 3 * Math.max(Math.min(now - dial.since, Timers.ROUND_TRIP_MAX), roundTrip);
     dial.overdueAt = dial.since + Timers.OVERDUE + 3 * roundTrip;
     // A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
-    long pause = Math.max(STEP, dial.address.isOwn ? choice.leaderPatience : 0);
+    long pause = Timers.clamp(dial.address.isOwn ? 2 * choice.leaderPatience : 0, STEP, Timers.LEADER_PATIENCE_MAX);
     dial.address.dialAt = Math.max(dial.address.dialAt, dial.since + pause + 3 * roundTrip);
   }
 

@@ -73,7 +73,7 @@ public class ConnectionPoolTest {
   }
 
   @Test
-  public void aProxyThatAcceptsADialInVainCostsAFifthOfTheTtl() {
+  public void aProxyThatAcceptsADialInVainCostsTwoSeconds() {
     SimulatedClient client = new SimulatedClient("a").elect("a", "a", POLLS);
     client.members = List.of("a");
     client.warmUp(1000).freeze("a");
