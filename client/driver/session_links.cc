@@ -200,7 +200,7 @@ void SessionLinks::OnAttached(Entry& entry) {
   loop_.cluster->set_first_endpoint(session_.pool().found_endpoint());
   loop_.cluster->OnReply(session_.server_address(), session_.attachment().cluster_id);
   entry.is_attached = true;
-  if (newest_ == CredentialSet()) newest_ = entry.connection->credentials().used;
+  if (newest_[kCaFile] == nullptr) newest_ = entry.connection->credentials().used;
   for (std::shared_ptr<Connection>& probed : std::exchange(probed_, {})) {
     const LinkId link = session_.pool().Adopt(BootClock::Read(), probed->address());
     probed->Resume(this, link);
