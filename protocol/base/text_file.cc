@@ -1,9 +1,11 @@
 #include "protocol/base/text_file.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <array>
 #include <cerrno>
 #include <cstdint>
-#include <cstdio>
 #include <cstring>
 #include <filesystem>
 #include <system_error>
@@ -82,18 +84,22 @@ absl::StatusOr<std::string> ReadSmallFile(absl::string_view kind, const std::str
                                           size_t mib_max) {
   // The limit keeps a wrong path, such as /dev/zero, from using up the memory.
   const size_t bytes_max = mib_max * 1'024 * 1'024;
-  std::FILE* const file = std::fopen(path.c_str(), "re");
+  // A stream would stay locked while a read hangs, and exit() can wait for that lock.
+  const int file = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  int error = file < 0 ? errno : 0;
   std::string text;
   std::array<char, 4096> chunk{};
-  while (file != nullptr && text.size() <= bytes_max) {
-    const size_t count = std::fread(chunk.data(), 1, chunk.size(), file);
-    text.append(chunk.data(), count);
-    if (count < chunk.size()) break;
+  while (error == 0 && text.size() <= bytes_max) {
+    const ssize_t count = read(file, chunk.data(), chunk.size());
+    if (count == 0) break;
+    if (count < 0) {
+      error = errno;
+    } else {
+      text.append(chunk.data(), static_cast<size_t>(count));
+    }
   }
-  const bool has_failed = file == nullptr || std::ferror(file) != 0;
-  const int error = errno;
-  if (file != nullptr) (void)std::fclose(file);
-  if (has_failed) {
+  if (file >= 0) close(file);
+  if (error != 0) {
     return absl::Status(
         IsShortage(error) ? absl::StatusCode::kResourceExhausted
                           : absl::StatusCode::kInvalidArgument,

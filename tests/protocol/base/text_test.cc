@@ -1,12 +1,17 @@
 #include "protocol/base/text.h"
 
 #include <gtest/gtest.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
 
+#include <cstdio>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "protocol/base/endpoints.h"
 #include "protocol/base/hex.h"
+#include "protocol/base/text_file.h"
 #include "tests/support/setting_cases.h"
 
 namespace lockd {
@@ -91,6 +96,23 @@ TEST(Hex, DecodesOnlyPairsOfDigits) {
   for (const char* const bad : {"0", "abc", "0g", "g0", "-1", "+1", " 1", "0x"}) {
     EXPECT_EQ(BytesFromHex(bad), std::nullopt) << bad;
   }
+}
+
+// Newer versions of glibc also wait for all streams in exit().
+TEST(ReadSmallFile, HoldsNoStreamWhileItWaits) {
+  int ends[2];
+  ASSERT_EQ(pipe(ends), 0);
+  ASSERT_EQ(write(ends[1], "text", 4), 4);
+  absl::StatusOr<std::string> text;
+  std::thread reader([&] { text = ReadSmallFile("pipe", "/dev/fd/" + std::to_string(ends[0])); });
+  for (int unread = 1; unread > 0 && ioctl(ends[0], FIONREAD, &unread) == 0;) {
+    std::this_thread::yield();
+  }
+  EXPECT_EQ(std::fflush(nullptr), 0);
+  close(ends[1]);
+  reader.join();
+  close(ends[0]);
+  EXPECT_EQ(text.value_or(""), "text");
 }
 
 }  // namespace
