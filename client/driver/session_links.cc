@@ -139,7 +139,7 @@ void SessionLinks::ReviewSpares(LocalTime now) {
   if (now < check_credentials_at_) return;
   const bool is_first = check_credentials_at_ == LocalTime();
   check_credentials_at_ = now + static_cast<int64_t>(random_.Between(kCheckNs / 2, kCheckNs));
-  awaits_check_ = !is_first && pool.budget() > 0;
+  awaits_check_ = !is_first;
   if (awaits_check_) loop_.tls->StartCheck();
 }
 

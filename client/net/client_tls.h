@@ -1,9 +1,9 @@
 // ClientTls is the TLS configuration of a client: its CA, its certificate and its access token.
 //
-// It reads the files again before each dial. The three credentials change independently, so a wrong
-// CA file does not block the renewal of the certificate. A file that cannot be loaded is ignored,
-// and one that a node refuses gives way to its predecessor (credential_versions.h). Both are
-// reported once.
+// It reads the files again before each dial of a search. The three credentials change independently,
+// so a wrong CA file does not block the renewal of the certificate. A file that cannot be loaded is
+// ignored, and one that a node refuses gives way to its predecessor (credential_versions.h). Both
+// are reported once.
 //
 // For a configured endpoint, the node's certificate must match that host. The cluster also reports
 // the addresses of other nodes, often as IP addresses. The certificate of such a node must match

@@ -23,6 +23,7 @@ CASES = [
     ("KeepsItsShare", limits.limit_of_the_process, Rule.WRONG_RESULT, "expected [32, 32, 32]"),
     ("KeepsTooManySpares", limits.limit_of_the_process, Rule.WRONG_RESULT, "expected [36, 32, 32]"),
     ("RemembersRefusals", lifetime.certificate_renewed_after_refusal, Rule.WRONG_RESULT, "expected [1, 1, 1]"),
+    ("KeepsOldFiles", lifetime.certificate_renewed_while_relayed, Rule.WRONG_RESULT, "still relayed"),
     ("ReadsFilesBetweenRenewals", lifetime.hanging_certificate_file, Rule.FALSE_LOSS, ""),
     ("KeepsOldCertificate", lifetime.renewed_certificate, Rule.WRONG_RESULT, "whether it has replaced a spare"),
     ("ClosesBeforeReplacing", lifetime.refused_certificate, Rule.WRONG_RESULT, ""),

@@ -88,7 +88,7 @@ typedef struct lockd_client_options {
   size_t size;
   // "host:port,host:port,...". The default is $LOCKD_ENDPOINTS, or else 127.0.0.1:7420.
   const char* endpoints;
-  // Paths of files, which are read again before each dial. Each default is the environment variable
+  // Paths of files, which are read again to reconnect. Each default is the environment variable
   // in the comment, and "" means no file. With a CA, the client uses only TLS.
   const char* authority;    // LOCKD_AUTHORITY: the CA certificate (PEM)
   const char* certificate;  // LOCKD_CERTIFICATE: identifies the client (PEM)

@@ -26,7 +26,7 @@ inline constexpr char kDefaultEndpoint[] = "127.0.0.1:7420";
 // Paths of PEM files. If `authority` is set, the client uses TLS and never falls back to plain TCP.
 // It accepts only nodes with a certificate from that CA for the host in `endpoints`.
 //
-// The client reads the files again before each dial, so they can be renewed while it runs. If a new
+// The client reads the files again to reconnect, so they can be renewed while it runs. If a new
 // file cannot be loaded or is refused, the client keeps the previous one and warns.
 struct TlsOptions {
   std::string authority{};    // the CA certificate; `lockd certificates` creates all three

@@ -1,7 +1,9 @@
 """Tells a client's pool how many spare connections it may keep, and which one has outdated credentials."""
+import _thread
 import contextlib
 import random
-import threading
+import sys
+from collections.abc import Callable
 
 from .core import timers
 from .core.link import State
@@ -12,6 +14,16 @@ from .spare_budget import SpareBudget
 from .transport import Transport
 
 _REVIEW_INTERVAL = 1.0
+
+
+def _native_thread_starter() -> Callable[..., object]:
+    """Returns the unpatched `_thread.start_new_thread`. A green thread that waits for a file stops all others."""
+    start: Callable[..., object] = _thread.start_new_thread
+    if monkey := sys.modules.get("gevent.monkey"):
+        start = monkey.get_original("_thread", "start_new_thread")
+    if (patcher := sys.modules.get("eventlet.patcher")) and patcher.is_monkey_patched("thread"):
+        start = patcher.original("_thread").start_new_thread
+    return start
 
 
 class Spares:
@@ -36,9 +48,9 @@ class Spares:
         machine.pool.set_budget(self.budget.ask(wanted, now < self._holder_until, now))
         if self._has_changed is not None:
             self._on_files_read(now)
-        if now >= self._check_at and not self._is_reading and machine.pool.spares_wanted():
+        if now >= self._check_at and not self._is_reading and has_session:
             with contextlib.suppress(RuntimeError):  # The process cannot start another thread.
-                threading.Thread(target=self._read_files, name="lockd files", daemon=True).start()
+                _native_thread_starter()(self._read_files, ())
                 self._is_reading = True
         if now >= self._check_at or self._review_at == NEVER:
             self._check_at = now + timers.CREDENTIALS_CHECK * random.SystemRandom().uniform(0.5, 1)

@@ -32,7 +32,7 @@ def tls_context(authority: File, certificate: File | None = None, key: File | No
     """Returns a context for `Client(tls=...)`, from PEM files such as those of `lockd certificates`.
 
     `authority` has the CA certificates; no other CA is trusted. `certificate` and `key` identify the client (mTLS).
-    A client reads the files again before each dial, unless you load further certificates into the context.
+    A client reads the files again to reconnect, unless you load further certificates into the context.
     Raises ValueError if a file cannot be loaded.
     """
     class Context(ssl.SSLContext):  # It is defined here, because gevent and eventlet replace the base class.

@@ -334,6 +334,26 @@ class ProcessTest(unittest.TestCase):
                     """, before_import=patch), "True\n")
 
     @unittest.skipUnless(all(map(importlib.util.find_spec, ("eventlet", "gevent"))), "needs eventlet and gevent")
+    def test_a_check_of_the_credentials_that_hangs_stops_neither_the_program_nor_its_exit(self) -> None:
+        cluster = SecureCluster(self, 1)  # A client without spares checks them too.
+        files = list(cluster.identity("admin").values())
+        for patch in "", "import eventlet; eventlet.monkey_patch()", "import gevent.monkey; gevent.monkey.patch_all()":
+            with self.subTest(patch):
+                self.assertEqual(self.run_script(f"""
+                    import posix
+                    checks = []
+                    def hang(identity):
+                        checks.append(identity)
+                        posix.read(posix.pipe()[0], 1)  # Like the read of a file, it does not yield to green threads.
+                    lockd.identity.Identity.has_changed = hang
+                    lockd.core.timers.CREDENTIALS_CHECK = 0.1
+                    with lockd.Client("{cluster.endpoints[0]}", tls=lockd.tls_context(*{files})).lock("a", wait=30) as lock:
+                        while not checks:
+                            time.sleep(0.05)
+                        print(lock.held)
+                    """, before_import=patch), "True\n")
+
+    @unittest.skipUnless(all(map(importlib.util.find_spec, ("eventlet", "gevent"))), "needs eventlet and gevent")
     def test_a_forked_child_with_green_threads_locks(self) -> None:
         for patch in "import eventlet; eventlet.monkey_patch()", "import gevent.monkey; gevent.monkey.patch_all()":
             with self.subTest(patch):

@@ -106,6 +106,7 @@ FAULTS = {
     "GivesUpLostSpare": wrap(SparePlan, "on_failure", lambda real, plan, link, is_refused, now: real(plan, link, True, now)),
     "WarnsAboutSpares": wrap(SparePlan, "on_failure", warn),
     "KeepsOldCertificate": replace(ConnectionPool, "replace", ignore),
+    "KeepsOldFiles": replace(Spares, "_on_files_read", ignore),
     "ReadsFilesBetweenRenewals": wrap(Spares, "review", read_files),
     "RemembersRefusals": replace(ConnectionPool, "on_new_credentials", ignore),
     "ReplacesAllAtOnce": wrap(Spares, "_on_files_read", replace_all),

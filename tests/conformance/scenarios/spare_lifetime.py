@@ -196,6 +196,21 @@ def certificate_renewed_after_refusal(program: Program) -> None:
     program.finish(hold)
 
 
+@spare_scenario(needs=["one-process"])
+def certificate_renewed_while_relayed(program: Program) -> None:
+    """A client without spares moves to a leader that accepts only its new certificate."""
+    program.refuse_dials(program.leader, program.followers[1])
+    hold = program.hold([program.cluster.endpoints[program.followers[0]]], ttl=DEFAULT_TTL)
+    program.limit_descriptors(free=10)
+    program.expect_dial(program.dials(program.leader), program.leader)
+    relay = program.spares()[0]
+    program.cluster.revoke(program.certificate, [program.leader])
+    program.install(program.issue())
+    program.allow_dials()
+    program.expect("whether it is still relayed", lambda: relay <= program.spares()[0], False, 3 * LONGEST_PAUSE)
+    program.release(hold)
+
+
 @spare_scenario()
 def revoked_certificate(program: Program) -> None:
     """The spares end, and no stream of dials follows."""
