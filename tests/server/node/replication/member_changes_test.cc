@@ -154,7 +154,9 @@ TEST(Joining, ANodeWithPeersInsteadOfJoinFollowsButDoesNotCampaign) {
     NodeOptions& options = env.options(4);
     options.joins = false;
     options.contact_address.clear();
-    options.bootstrap_members = {env.options(Follower(env)).bootstrap_members[Follower(env) - 1u],
+    const int follower = Follower(env);
+    const auto index = static_cast<size_t>(follower - 1);
+    options.bootstrap_members = {env.options(follower).bootstrap_members[index],
                                  {.node_id = NodeId{4}, .peer_address = options.peer_address}};
     env.SetDistanceMs(4, 5);
     env.Start(4);
