@@ -8,12 +8,15 @@
 //   - each operation completes once, and all have completed once the session is over,
 //   - one link at a time, bytes for the current one only, and no turn asks for the next one at once
 //     for ever.
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -326,9 +329,17 @@ class HostileServer {
       LOCKD_CHECK(link_ == link || later_links_.erase(link) == 1, "closes an unknown link");
       if (link_ == link) CloseLink();
     }
-    for (const Dial& dial : actions.dial) later_links_.insert(dial.link);
-    LOCKD_CHECK(later_links_.size() <= 4, "too many dials");
-    if (!link_ && !later_links_.empty()) link_ = later_links_.extract(later_links_.begin()).value();
+    for (const Dial& dial : actions.dial) {
+      later_links_.emplace(dial.link, dial.address);
+      const auto is_same = [&dial](const auto& each) { return each.second == dial.address; };
+      const bool is_first_open = link_ && !is_connected_ && address_ == dial.address;
+      LOCKD_CHECK(std::ranges::count_if(later_links_, is_same) + (is_first_open ? 1 : 0) <= 2,
+                  "too many dials to ", dial.address);
+    }
+    if (!link_ && !later_links_.empty()) {
+      std::tie(link_, address_) = *later_links_.begin();
+      later_links_.erase(later_links_.begin());
+    }
     if (!actions.send.empty()) {
       LOCKD_CHECK(link_ == actions.send_link && is_connected_, "sends without a link");
       Receive(actions.send);
@@ -407,7 +418,8 @@ class HostileServer {
   int wakeups_at_once_ = 0;
 
   std::optional<LinkId> link_;  // the oldest
-  std::set<LinkId> later_links_;
+  std::string address_;
+  std::map<LinkId, std::string> later_links_;  // with their addresses
   bool is_connected_ = false;
   FrameDecoder decoder_{kClientFrameBytesMax};
   std::vector<Request> requests_;  // unanswered, the newest few
