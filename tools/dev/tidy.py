@@ -99,6 +99,8 @@ FOLDERS = {
     "protocol/base/crc32c.cc": Folder((), ("absl", "posix")),
     # The one place for system calls that differ between systems; see the rule system_calls.
     "protocol/base/system.": Folder((), ("absl", "posix")),
+    # It reads with descriptors, because a hanging read of a stream can block exit().
+    "protocol/base/text_file.cc": Folder(("protocol/base/",), ("absl", "posix")),
     "protocol/": Folder(("protocol/",), ("absl", "protobuf")),
     # Asio itself, for server and client; nothing else of this folder links it.
     "protocol/asio_impl.cc": Folder((), ("asio",), own_folder=False),
