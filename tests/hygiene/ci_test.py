@@ -59,7 +59,8 @@ class Ci(unittest.TestCase):
 
     def expect(self, command, status, last_line):
         done = subprocess.run(command.split(), cwd=self.folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              env=os.environ | {"PATH": f"{self.folder}/bin:{os.environ['PATH']}", "FAILED_TESTS_LOG": os.devnull})
+                              env=os.environ | {"PATH": f"{self.folder}/bin:{os.environ['PATH']}", "FAILED_TESTS_LOG": os.devnull,
+                                                "LOCKD_SEARCH_MINUTES": ""})
         self.assertEqual((done.returncode, done.stdout.splitlines()[-1]), (status, last_line), done.stdout)
         return done.stdout
 
