@@ -4,7 +4,7 @@ release_jobs=(simulation asan tsan faults languages upgrades)
 packaging_jobs=(installs newest versions debian12 debian13 debian downloads systemd kubernetes browser workflow)
 other_jobs=(measurements)
 parts=([simulation]='seeds slow_tests coverage mutants instructions' [asan]='asan_tests fuzz'
-  [faults]='random_faults bank overload' [languages]='ends go java http python fencing')
+  [faults]='random_faults bank overload' [languages]='ends tls go java http python fencing')
 
 # build PRESET [TARGET...]
 build() {
@@ -146,6 +146,16 @@ job_ends() {
   build_adapters
   table_of_ends all
   OPENSSL_CONF=/dev/null table_of_ends sample --balancer # See job_overload.
+}
+
+# The whole conformance suite with TLS in every cluster, directly and behind HAProxy.
+job_tls() {
+  build_adapters
+  local adapters=tests/conformance/adapters route
+  for route in --tls --balancer; do
+    OPENSSL_CONF=/dev/null python_test tests/conformance/run.py "$route" cpp=build/release/bin/conformance_cpp_blocking \
+      python=$adapters/python_blocking.py asyncio=$adapters/python_asyncio.py go=build/go/bin/conformance_go java=$adapters/java.sh
+  done
 }
 
 # spares NAME=COMMAND...: the scenarios of spare connections. The default job tests C++, lockctl and blocking Python.

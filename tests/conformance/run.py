@@ -6,6 +6,7 @@
 The exit status is 0 if every scenario that applies has passed, 1 if not, and 2 for a usage error.
 """
 import argparse
+import dataclasses
 import fnmatch
 import os
 import shlex
@@ -26,7 +27,8 @@ def parse_arguments() -> argparse.Namespace:
                         help="allow this adapter to declare unsupported features")
     parser.add_argument("--http-proxy", choices=["nginx", "haproxy"], help="put this proxy between HTTP adapters and the nodes")
     parser.add_argument("--table", choices=["all", "sample"], help="run the cells of the table of ends instead of the scenarios")
-    parser.add_argument("--balancer", action="store_true", help="with --table, use TLS and HAProxy in TCP mode")
+    parser.add_argument("--tls", action="store_true", help="use TLS in all clusters")
+    parser.add_argument("--balancer", action="store_true", help="use TLS, and put HAProxy in TCP mode before the nodes")
     parser.add_argument("--verbose", action="store_true", help="also list the scenarios that passed")
     return parse_with_adapters(parser)
 
@@ -64,11 +66,14 @@ def run_suite(arguments: argparse.Namespace, scenarios: dict[str, Any]) -> int:
     """Runs the scenarios that the arguments select, prints the results, and returns the exit status."""
     from runner import api_ports
     from runner.adapter import OPTIONAL_FEATURES
+    from runner.clusters import Cluster
     from runner.suite import Job, Status, Suite
     from runner.verdicts import Violation
     from scenarios import ends
 
     api_ports.http_proxy = arguments.http_proxy or ""
+    Cluster.has_tls = arguments.tls or arguments.balancer or bool(arguments.http_proxy)
+    scenarios = {name: dataclasses.replace(scenario, has_balancer=arguments.balancer) for name, scenario in scenarios.items()}
     names = list(arguments.commands)
     rivals = names
     if arguments.table:

@@ -1,6 +1,7 @@
 """The clusters that scenarios run on, and their faults."""
 import http.client
 import json
+import shutil
 import signal
 import ssl
 import threading
@@ -21,21 +22,21 @@ _HEALTH_INTERVAL = 0.5
 
 
 class Cluster(nodes.SecureCluster):
-    """A cluster that records its outages. `scope.doCleanups()` stops it.
+    """A cluster that records its outages. `scope.doCleanups()` stops it. With `ca_of`, it uses that cluster's certificates.
 
     It reads the state of the nodes over HTTP, which costs much less CPU time than starting lockctl.
     """
 
     reconnect_time = 4.0  # seconds that a client may need to notice a fault and find the leader
-    has_tls = False
+    has_tls = False  # Some flags of run.py turn it on for all clusters.
     # About twenty nodes run at once. These settings halve the CPU time of an idle node.
     timing: Sequence[str] = ("--heartbeat=100ms", "--election-timeout-min=400ms", "--election-timeout-max=800ms")
 
-    def __init__(self, scope: unittest.TestCase, size: int = 1, *flags: str) -> None:
+    def __init__(self, scope: unittest.TestCase, size: int = 1, *flags: str, ca_of: "Cluster | None" = None) -> None:
         self.scope = scope
+        self._ca_of = ca_of
         self._down: set[int] = set()
         self._http_tls: ssl.SSLContext | None = None
-        self.has_tls = self.has_tls or bool(api_ports.http_proxy)
         super().__init__(scope, size, "--segment-bytes=1MiB", *self.timing, *flags)
         self._healthy_at = [time.monotonic()]
         stopped = threading.Event()
@@ -43,6 +44,13 @@ class Cluster(nodes.SecureCluster):
         monitor.start()
         scope.addCleanup(monitor.join)
         scope.addCleanup(stopped.set)
+
+    def prepare(self) -> None:
+        if self._ca_of is None:
+            super().prepare()
+            return
+        for file in (*self._ca_of.folder.glob("*.crt"), *self._ca_of.folder.glob("*.key")):
+            shutil.copy(file, self.folder)
 
     def start(self, node: int, *flags: str, programs: Path | None = None) -> None:
         api = api_ports.reserve(self.scope, self.endpoints[node])
@@ -149,12 +157,8 @@ class BalancedNode(TunnelledTlsNode):
     """The same behind HAProxy in TCP mode."""
 
     def __init__(self, scope: unittest.TestCase) -> None:
-        api_ports.enable()
         super().__init__(scope)
-        self._address = nodes.free_address(scope)
-        api_ports.reserve(scope, self._address)
-        TcpBalancer(scope, self._address, api_ports.address_of(self._address), self.endpoints,
-                    [api_ports.address_of(self.endpoints[0])], self.sites)
+        self._address = start_balancer(scope, self.endpoints, self.sites)
 
     def addresses(self, first: int = 0) -> list[str]:
         return [self._address]
@@ -217,3 +221,13 @@ def start_proxy(scope: unittest.TestCase, target: str, round_trip: float) -> Pro
     proxy = Proxy(address, target, round_trip, bool(has_api))
     scope.addCleanup(proxy.close)
     return proxy
+
+
+def start_balancer(scope: unittest.TestCase, targets: Sequence[str], sites: Sequence[str] = ()) -> str:
+    """Starts HAProxy in TCP mode, and returns its address. It checks the health of the targets if it has their `sites`."""
+    address = nodes.free_address(scope)
+    api = api_ports.reserve(scope, address)
+    TcpBalancer(scope, address, api or nodes.free_address(scope), targets,
+                [api_ports.address_of(target) for target in targets] if api else targets,
+                sites or targets, "shipped" if sites else "none")
+    return address

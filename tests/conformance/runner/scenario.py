@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 from . import api_ports
 from .adapter import Adapter
 from .clients import Client, Oracle, Request
-from .clusters import Cluster, start_proxy
+from .clusters import Cluster, start_balancer, start_proxy
 from .locks import KINDS, Lock
 from .proxy import Proxy
 from .verdicts import TIMEOUT, Rule, Violation, poll
@@ -34,6 +34,7 @@ class Scenario:
     cluster: ClusterFactory
     own_cluster: bool
     own_process: bool
+    has_balancer: bool = False  # whether each client dials HAProxy instead of its endpoints
 
 
 SCENARIOS: dict[str, Scenario] = {}
@@ -92,13 +93,16 @@ class Group:
 class Run:
     """One scenario for one adapter, the subject. Its rivals use the other adapters."""
 
-    def __init__(self, group: Group, subject: Adapter, others: Sequence[Adapter], scope: unittest.TestCase) -> None:
+    def __init__(self, group: Group, subject: Adapter, others: Sequence[Adapter], scope: unittest.TestCase,
+                 has_balancer: bool = False) -> None:
         self.group = group
         self.cluster = group.cluster
         self.subject = subject
         self.others = others
         self.scope = scope
         self.clients: list[Client] = []
+        self.has_balancer = has_balancer
+        self._balancers: dict[frozenset[str], list[str]] = {}
 
     def client(self, endpoints: Sequence[str] = (), ttl: float = TTL, timeout: float = CALL_TIMEOUT,
                identity: dict[str, str] | None = None, adapter: Adapter | None = None, grace: float = 0) -> Client:
@@ -106,6 +110,10 @@ class Run:
         if identity is None:
             identity = self.cluster.identity("billing-1")
         adapter, endpoints = adapter or self.subject, endpoints or self.cluster.addresses()
+        if self.has_balancer:
+            if frozenset(endpoints) not in self._balancers:
+                self._balancers[frozenset(endpoints)] = self._start_balancers(endpoints)
+            endpoints = self._balancers[frozenset(endpoints)]
         if adapter.speaks_http and api_ports.http_proxy:
             endpoints, identity = api_ports.start_http_proxy(self.scope, endpoints, identity)
         self.clients.append(Client(adapter, self.group.oracle, endpoints, ttl, timeout, identity,
@@ -192,3 +200,10 @@ class Run:
 
         if not poll(lambda: not leftovers(), _CLEANUP_TIMEOUT):
             raise Violation(Rule.LEFTOVER, f"{request} has ended, but the cluster still shows {leftovers()}", 2.0)
+
+    def _start_balancers(self, endpoints: Sequence[str]) -> list[str]:
+        """The nodes of the cluster share one HAProxy. Any other endpoint gets its own, so that it stays a separate one."""
+        sites = dict(zip(self.cluster.addresses(), self.cluster.sites))
+        if sites.keys() >= set(endpoints):
+            return [start_balancer(self.scope, endpoints, [sites[endpoint] for endpoint in endpoints])]
+        return [start_balancer(self.scope, [endpoint]) for endpoint in endpoints]

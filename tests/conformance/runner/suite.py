@@ -101,7 +101,7 @@ class Suite:
 
     def _run_subject(self, job: Job, group: Group, name: str) -> Result:
         scope = unittest.TestCase()
-        run = Run(group, self.adapters[name], self._rivals(job, name), scope)
+        run = Run(group, self.adapters[name], self._rivals(job, name), scope, job.scenario.has_balancer)
         started = time.monotonic()
         try:
             if job.scenario.own_process:

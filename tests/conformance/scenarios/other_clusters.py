@@ -12,7 +12,7 @@ FOLLOW_AFTER = 60.0
 
 
 def start_other_cluster(run: Run) -> Cluster:
-    return run.group.together(lambda: Cluster(run.group.scope))
+    return run.group.together(lambda: Cluster(run.group.scope, ca_of=run.cluster))
 
 
 def expect_not_granted_by(other: Cluster, request: Request) -> None:
@@ -104,7 +104,7 @@ class MisdirectingCluster(Cluster):
 
     def __init__(self, scope: unittest.TestCase) -> None:
         self.other = Cluster(scope)
-        super().__init__(scope, 2, f"--client-advertise={self.other.endpoints[0]}")
+        super().__init__(scope, 2, f"--client-advertise={self.other.endpoints[0]}", ca_of=self.other)
 
 
 @scenario(cluster=MisdirectingCluster, own_cluster=True)

@@ -59,7 +59,9 @@ def fail_over(run: Run, harm: Callable[[Cluster, int], None], endpoint_count: in
     for hold in holds:
         hold.expect_held()
         run.expect_recorded(hold)
-    if handshakes > _HANDSHAKES_MAX:
+    # About a third of the holders reach the leader through a balancer. If a follower still names that leader, they take its
+    # relay at once, and later replace that spare (rule 5 of "Finding the cluster" in docs/reference/protocol.md).
+    if handshakes > (len(all_holds) // 2 if run.has_balancer else _HANDSHAKES_MAX):
         raise Violation(Rule.WRONG_RESULT, report, _OUTAGE_TOLERATED)
     for hold in holds:
         hold.release()
