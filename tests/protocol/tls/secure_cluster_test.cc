@@ -26,6 +26,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "client/net/spare_budget.h"
 #include "tests/e2e/load.h"
 #include "tests/support/cluster.h"
 
@@ -288,8 +289,9 @@ TEST_F(SecureCrowd, ComesBackAfterAFailoverAndNobodyLosesALock) {
   ASSERT_NO_FATAL_FAILURE(Gather(/*has_standbys=*/false));
   const uint64_t before = SumOfSurvivors("tls_resumptions");
   FailOver();
-  // TLS session tickets are valid on every node.
-  EXPECT_GE(SumOfSurvivors("tls_resumptions") - before, has_tls_ ? count_ : 0);
+  // TLS session tickets are valid on every node. A session that has its two spares by now needs none.
+  const size_t with_spares = std::min(count_, crowd_.size() * client::SpareBudget::kSparesMax / 2);
+  EXPECT_GE(SumOfSurvivors("tls_resumptions") - before, has_tls_ ? count_ - with_spares : 0);
 }
 
 TEST_F(SecureCrowd, WithStandbysComesBackWithoutHandshakes) {
