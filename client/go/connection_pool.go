@@ -260,6 +260,7 @@ func (p *connectionPool) dial(a *address, now time.Duration) {
 	} else {
 		l.dueAt = now + p.limit(l) + 3*p.roundTrip
 	}
+	l.overdueAt = now + step + p.roundTrip
 	p.links = append(p.links, l)
 	a.isTried, a.turn, a.dialAt = true, a.turn+1, now+p.searchPlan.roundOf(a)
 	if !p.isSearching() {
@@ -288,6 +289,9 @@ func (p *connectionPool) onConnected(l *link, now time.Duration) {
 		pause = clamp(2*p.choice.leaderPatience, step, leaderPatienceMax)
 	}
 	l.address.dialAt = max(l.address.dialAt, l.since+pause+3*p.roundTrip)
+	if p.searchPlan.isBesideSpare(l) {
+		l.overdueAt = l.since + pause + 3*p.roundTrip
+	}
 }
 
 // onHandshake records the node's part of the TLS handshake. Behind a balancer, a holder must get

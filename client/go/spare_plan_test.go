@@ -229,6 +229,34 @@ func TestDeadSparesDelayTheDialsByATenthOfTheTTLOrGrace(t *testing.T) {
 	}
 }
 
+func TestPauseOfAllNodesCostsOneDialAndOneForASingleEndpoint(t *testing.T) {
+	for hosts, dials := range map[string]int{"a,b,c": 1, "a": 2} {
+		simulate(t, endpoints(hosts), func(s *simulation) {
+			s.connect(2)
+			for _, node := range s.nodes {
+				node.reply = nil
+			}
+			s.search(2900 * ms)
+			s.expectDials(dials, dials)
+		})
+	}
+}
+
+func TestDialBesideADeadSpareDelaysTheOthersUntilItIsOverdue(t *testing.T) {
+	for isFirewalled, delay := range map[bool]time.Duration{false: 3 * second, true: 1250 * ms} {
+		simulate(t, endpoints("a"), func(s *simulation) {
+			s.connect(2)
+			s.elect("c", "bc")
+			s.nodes["b"].reply, s.nodes["b"].isFirewalled, s.nodes["c"].ignoresPolls = nil, isFirewalled, true
+			s.breakLink()
+			s.run(delay)
+			s.expectDialsTo("c", 0, 0)
+			s.run(100 * ms)
+			s.expectTaken("c")
+		})
+	}
+}
+
 func TestSameLeaderGetsOnlyAsLongAsTheSearchHasLasted(t *testing.T) {
 	simulate(t, endpoints("a"), func(s *simulation) {
 		s.connect(2)

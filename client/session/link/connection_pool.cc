@@ -130,7 +130,8 @@ void ConnectionPool::BeginSearch(LocalTime poll_at, LocalTime dial_at, const Add
     address.is_tried = Count([&](const Connection& each) {
                          return each.has_answered() && each.hello.node == address.node;
                        }) > 0;
-    const int64_t steps = address.is_tried      ? PeersOf(address)
+    // An own address waits until its spare is overdue.
+    const int64_t steps = address.is_tried      ? (address.is_own ? 0 : PeersOf(address))
                           : &address == hinted  ? 0
                           : address.is_endpoint ? endpoints++
                                                 : learned++;
@@ -171,7 +172,7 @@ bool ConnectionPool::IsWantedInSearch(LocalTime now, const Address& address) con
       if (address.is_own || (is_leaders && address.node == leader_.node)) return false;
     }
   }
-  return is_leaders || !HasMajority(now);
+  return is_leaders || !(HasMajority(now) || IsCheckingSpare(now));
 }
 
 // One node of a majority hears of any leader. The list may be outdated, so it is trusted only for a
@@ -187,6 +188,16 @@ bool ConnectionPool::HasMajority(LocalTime now) const {
   const int64_t size = std::max<int64_t>({std::ssize(members_), endpoints, 3});
   return now < AddMs(search_began_at_, kMajorityTrustMs) &&
          2 * std::ranges::count_if(members_, answers) > size;
+}
+
+// Silent spares are dead, or their nodes are paused. One dial shows which, and in a pause more would
+// only cost CPU.
+bool ConnectionPool::IsCheckingSpare(LocalTime now) const {
+  LocalTime overdue_at = kNeverLocal;
+  for (const Connection& each : connections_) {
+    if (IsBesideSpare(each)) overdue_at = std::min(overdue_at, OverdueAt(each));
+  }
+  return now < overdue_at && overdue_at != kNeverLocal;
 }
 
 bool ConnectionPool::IsLeaders(absl::string_view address, NodeId node) const {

@@ -168,6 +168,7 @@ class ConnectionPool {
   [[nodiscard]] bool NeedsSpare(NodeId node) const;
   [[nodiscard]] bool IsLeaders(absl::string_view address, NodeId node) const;
   [[nodiscard]] bool HasMajority(LocalTime now) const;
+  [[nodiscard]] bool IsCheckingSpare(LocalTime now) const;
   void CloseSurplus();
   [[nodiscard]] bool IsUsable(LocalTime now, const Connection& connection) const;
   [[nodiscard]] LocalTime RelayAt(const Connection& connection) const;
@@ -186,6 +187,9 @@ class ConnectionPool {
   // Returns the time from the dial to the hello, without the round trips.
   [[nodiscard]] int64_t LimitMs(const Connection& dial) const;
   [[nodiscard]] int64_t ConnectTimeoutMs() const;
+  // Returns the time from a dial that an address has accepted to the next one, without round trips.
+  [[nodiscard]] int64_t AcceptedPauseNs(bool is_own) const;
+  [[nodiscard]] bool IsBesideSpare(const Connection& dial) const;
   void Poll(LocalTime now, Connection& connection);
   [[nodiscard]] std::string HelloOf(const Connection& connection) const;
   // From this time on, an unanswered connection counts as absent.

@@ -51,6 +51,19 @@ int64_t ConnectionPool::ConnectTimeoutMs() const {
   return std::min(options_.connect_timeout_ms, kDurationMsMax);
 }
 
+// A member that has accepted a connection is busy or frozen, unless a proxy has done so in vain.
+int64_t ConnectionPool::AcceptedPauseNs(bool is_own) const {
+  return std::clamp(is_own ? 2 * leader_patience_ns_ : 0, kStepMs * kNanosPerMilli,
+                    kLeaderPatienceMsMax * kNanosPerMilli);
+}
+
+bool ConnectionPool::IsBesideSpare(const Connection& dial) const {
+  const auto is_its_spare = [&dial](const Connection& each) {
+    return each.has_answered() && each.hello.node == dial.hello.node;
+  };
+  return !dial.has_answered() && Count(is_its_spare) > 0;
+}
+
 void ConnectionPool::PutOff(LinkId link) {
   Connection* const dial = Touch(link);
   if (dial == nullptr) return;
@@ -84,10 +97,7 @@ std::string ConnectionPool::OnConnected(LocalTime now, LinkId link, const LinkId
   const int64_t connect_ns = std::min(now - dial->since, kRoundTripNsMax);
   dial->due = AddMs(dial->since, LimitMs(*dial)) + 3 * std::max(connect_ns, round_trip_ns_);
   if (Address* const address = FindAddress(dial->address)) {
-    // A member that has accepted a connection is busy or frozen, unless a proxy has done so in vain.
-    const int64_t pause_ns =
-        std::clamp(address->is_own ? 2 * leader_patience_ns_ : 0, kStepMs * kNanosPerMilli,
-                   kLeaderPatienceMsMax * kNanosPerMilli);
+    const int64_t pause_ns = AcceptedPauseNs(address->is_own);
     address->dial_at = std::max(address->dial_at, dial->since + pause_ns + 3 * round_trip_ns_);
   }
   dial->is_parking = ParksAt(dial->address) && !is_searching();
@@ -128,8 +138,13 @@ void ConnectionPool::Poll(LocalTime now, Connection& connection) {
 
 LocalTime ConnectionPool::OverdueAt(const Connection& connection) const {
   const int64_t usual_ns = kOverdueMs * kNanosPerMilli;
-  if (connection.state == State::kConnected)
-    return connection.since + usual_ns + 3 * round_trip_ns_;
+  if (connection.state == State::kConnected) {
+    const int64_t pause_ns =
+        IsBesideSpare(connection) ? AcceptedPauseNs(/*is_own=*/true) : usual_ns;
+    return connection.since + pause_ns + 3 * round_trip_ns_;
+  }
+  if (connection.state == State::kDialling && IsBesideSpare(connection))
+    return AddMs(connection.since, kStepMs) + round_trip_ns_;
   if (connection.state != State::kPolled) return kNeverLocal;
   // A spare may be dead without a sign. A parked one has had its time, and its reply needs no leader.
   const int64_t first_ns = connection.hello.is_parked ? kStepMs * kNanosPerMilli : usual_ns;

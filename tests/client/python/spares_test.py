@@ -186,11 +186,25 @@ class SparesTest(CoreTestCase):
         self.run_for(2 * TTL)
         self.assertEqual((hold.loss, self.attached(), self.link_to("a")), ("", [], next(iter(links))))
 
-    def test_three_seconds_of_silence_cost_one_dial_for_each_node(self):
-        self.hold_with_spares(grace=5)
-        self.nodes = dict.fromkeys("abc", FROZEN)
-        self.run_for(3)
-        self.assertEqual(sorted(self.dialed()), list("abc"))
+    def test_three_seconds_of_silence_cost_one_dial_and_one_for_a_single_endpoint(self):
+        for endpoints, dials in (("a,b,c", 1), ("a", 2)):
+            self.hold_with_spares(endpoints=endpoints)
+            self.nodes = dict.fromkeys("abc", FROZEN)
+            self.run_for(3)
+            self.assertEqual(len(self.dialed()), dials)
+
+    def test_a_dial_beside_a_dead_spare_delays_the_others_until_it_is_overdue(self):
+        for firewalled, delay in ((set(), 3), ({"b"}, 1.25)):
+            self.hold_with_spares()
+            self.elect("c", "c")
+            reply = self.nodes["c"][wire.HELLO]
+            self.nodes["c"][wire.HELLO] = lambda request, reply=reply: reply if request.magic else SILENT
+            self.nodes["b"], self.firewalled = FROZEN, firewalled
+            self.break_links("a")
+            self.run_for(delay)
+            self.assertNotIn("c", self.dialed())
+            self.run_for(0.1)
+            self.assertEqual(self.attached(), ["c"])
 
     def test_dead_spares_delay_the_dials_by_a_tenth_of_the_ttl_or_grace(self):
         for grace, delay in ((0, 1), (3, 0.3)):

@@ -276,6 +276,32 @@ def all_nodes_stopped(program: Program) -> None:
 
 
 @spare_scenario(own_cluster=True)
+def dials_while_all_nodes_are_stopped(program: Program) -> None:
+    """A holder dials its endpoint and one follower. In a crowd, more dials would take the CPU that the renewals need."""
+    def send(number: int) -> float:
+        sent_at = time.monotonic()
+        for node in NODES:
+            program.cluster.nodes[node].send_signal(number)
+        return sent_at
+
+    hold = program.hold_with_spares()
+    hold.client.tolerated_outage = _PAUSE + 2
+    program.run.group.together(lambda: None)  # The other adapters may need seconds to get here.
+    before = program.dials()
+    stopped_at = program.run.group.together(lambda: send(signal.SIGSTOP))
+    try:
+        time.sleep(max(0.0, stopped_at + _PAUSE - time.monotonic()))
+        dials, counted_at = program.dials() - before, time.monotonic()
+    finally:
+        program.run.group.together(lambda: send(signal.SIGCONT))
+    if dials > 2 and counted_at > stopped_at + _PAUSE + 0.3:  # The third dial is due 3.5 s after the stop at the earliest.
+        raise Inconclusive("the dials were counted too late")
+    if dials > 2:
+        raise Violation(Rule.WRONG_RESULT, f"{hold} has dialled {dials} times in a pause of {_PAUSE:g} s", OUTAGE_TOLERATED)
+    program.release(hold)
+
+
+@spare_scenario(own_cluster=True)
 def failover_to_unreachable_member(program: Program) -> None:
     """Each of two holders with default settings reaches only one follower, so one of them needs its spare as a relay."""
     programs, holds = [program, program.another()], []

@@ -190,6 +190,7 @@ class ConnectionPool:
             dial.due_at = now + max(STEP, self._limit(dial) / 2, 2 * self._round_trip)
         else:
             dial.due_at = now + self._limit(dial) + 3 * self._round_trip
+        dial.overdue_at = now + STEP + self._round_trip
         self.links[dial.id] = dial
         self._outputs.dial.append((dial.id, address.endpoint))
         address.is_tried = True
@@ -206,10 +207,10 @@ class ConnectionPool:
         # A new client has measured no round trip yet, so the connect serves as one.
         round_trip = max(min(now - dial.since, timers.ROUND_TRIP_MAX), self._round_trip)
         dial.due_at = dial.since + self._limit(dial) + 3 * round_trip
-        dial.overdue_at = dial.since + timers.OVERDUE + 3 * self._round_trip
         # A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
         pause = clamp(2 * self._leader_patience if dial.address.is_own else 0, STEP, timers.LEADER_PATIENCE_MAX)
         dial.address.dial_at = max(dial.address.dial_at, dial.since + pause + 3 * self._round_trip)
+        dial.overdue_at = dial.since + (pause if self._search.is_beside_spare(dial) else timers.OVERDUE) + 3 * self._round_trip
 
     def on_handshake(self, dial: Link, has_holds: bool, now: float) -> None:
         """Behind a balancer, a holder must get past a node that freezes in the middle of a handshake."""

@@ -33,7 +33,7 @@ class SearchPlan:
             address.failure = None
             address.is_tried = any(link.hello and link.node == address.node for link in self._links)
             if address.is_tried:
-                turn = self.peers_of(address)
+                turn = 0 if address.is_own else self.peers_of(address)  # An own address waits until its spare is overdue.
             elif address is book.leader or not self._probe.cluster_id:
                 turn = 0
             else:
@@ -54,7 +54,10 @@ class SearchPlan:
             if link.hello and link.node == address.node and now < link.overdue_at and has_one_node:
                 return False
         node = address.node if self._book.may_have_spare(address) else 0  # A balancer has led there only by chance.
-        return self._book.is_leaders(address, node) or not self._has_majority(now)
+        return self._book.is_leaders(address, node) or not (self._has_majority(now) or self._is_checking_spare(now))
+
+    def is_beside_spare(self, dial: Link) -> bool:
+        return any(link.hello and link.node == dial.node for link in self._links)
 
     def on_leader_named(self, leader: Address, node: int, round_trip: float, now: float) -> None:
         self._book.leader, self._book.leader_node = leader, node
@@ -99,3 +102,8 @@ class SearchPlan:
         members = self._book.members
         size = max(len(members), len(self._book.endpoints), 3)
         return now < self.began_at + timers.MAJORITY_TRUST and 2 * len(present.intersection(members)) > size
+
+    def _is_checking_spare(self, now: float) -> bool:
+        """Silent spares are dead, or their nodes are paused. One dial shows which, and in a pause more would only cost CPU."""
+        checks = [link.overdue_at for link in self._links if not link.hello and self.is_beside_spare(link)]
+        return now < min(checks, default=-NEVER)

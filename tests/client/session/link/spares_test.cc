@@ -4,6 +4,7 @@
 
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/client/session/link/pool_world.h"
@@ -210,11 +211,26 @@ TEST(PoolSpares, ThatAreSilentDelayTheDialsByASecondAndStayOpen) {
   world.Pass(1'000);
   EXPECT_THAT(world.dialled, IsEmpty());
   world.Pass(2'000);
-  EXPECT_THAT(world.dialled, UnorderedElementsAre("a", "b", "c"));
+  EXPECT_THAT(world.dialled, ElementsAre("a", "b"));
   world.pool.Settle(world.now);
   world.Pass(1);
   EXPECT_EQ(world.LinkTo("b"), spare);
   EXPECT_EQ(world.open.size(), 2u);
+}
+
+TEST(PoolSpares, ThatAreDeadAreCheckedByOneDialUntilItIsOverdue) {
+  for (const auto& [b_does, delay_ms] :
+       {std::pair{Does::kAccept, 3'000}, {Does::kNothing, 1'250}}) {
+    Spares world({});
+    world.Prepare();
+    world.Elect("c");
+    world.polled = Does::kNothing;
+    world.faulty = {{"a", {Does::kRefuse}}, {"b", {b_does}}};
+    world.pool.Search(world.now, {});
+    EXPECT_FALSE(world.Pass(delay_ms));
+    EXPECT_EQ(world.CountOf("c"), 0);
+    EXPECT_TRUE(world.Pass(100));
+  }
 }
 
 TEST(PoolSpares, ThatAreDeadDelayASessionWithAShortTtlLess) {

@@ -212,10 +212,10 @@ final class ConnectionPool {
     dial.state = State.CONNECTED;
     // A new client has measured no round trip yet, so the connect serves as one.
     dial.dueAt = dial.since + limit(dial) + 3 * Math.max(Math.min(now - dial.since, Timers.ROUND_TRIP_MAX), roundTrip);
-    dial.overdueAt = dial.since + Timers.OVERDUE + 3 * roundTrip;
     // A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
     long pause = Timers.clamp(dial.address.isOwn ? 2 * choice.leaderPatience : 0, STEP, Timers.LEADER_PATIENCE_MAX);
     dial.address.dialAt = Math.max(dial.address.dialAt, dial.since + pause + 3 * roundTrip);
+    dial.overdueAt = dial.since + (search.isBesideSpare(dial) ? pause : Timers.OVERDUE) + 3 * roundTrip;
   }
 
   /** Behind a balancer, a holder must get past a node that freezes in the middle of a handshake. */
@@ -252,6 +252,7 @@ final class ConnectionPool {
     dial.isShort = openDials >= (address.isEndpoint && peers == 1 ? 2 : 1);
     // A new dial notices the end of a silence sooner than TCP's retransmission.
     dial.dueAt = now + (dial.isShort ? Math.max(Math.max(STEP, limit(dial) / 2), 2 * roundTrip) : limit(dial) + 3 * roundTrip);
+    dial.overdueAt = now + STEP + roundTrip;
     links.add(dial);
     connect.accept(dial);
     address.isTried = true;

@@ -233,6 +233,32 @@ public class SparesTest {
   }
 
   @Test
+  public void aPauseOfAllNodesCostsOneDialAndOneForASingleEndpoint() {
+    for (String endpoints : List.of("a,b,c", "a")) {
+      SimulatedClient client = begin(endpoints, 2).warmUp(3000);
+      client.freeze("a", "b", "c");
+      client.isSilent = true;
+      client.run(2900);
+      assertEquals(endpoints.equals("a") ? 2 : 1, client.dialed.size());
+    }
+  }
+
+  @Test
+  public void aDialBesideADeadSpareDelaysTheOthersUntilItIsOverdue() {
+    for (boolean isFirewalled : new boolean[] {false, true}) {
+      SimulatedClient client = holdWithSpares().elect("c", "c", SPARES);
+      client.nodes.get("c").poll = null;
+      client.freeze("b");
+      if (isFirewalled) client.firewalled.add("b");
+      client.breakLink();
+      client.run(isFirewalled ? 1250 : 3000);
+      assertEquals(0, client.dialsTo("c"));
+      client.run(100);
+      assertEquals(List.of("c"), client.taken);
+    }
+  }
+
+  @Test
   public void theSameLeaderGetsOnlyAsLongAsTheSearchHasLasted() {
     SimulatedClient client = holdWithSpares();
     client.freeze("a"); // A proxy before it is stuck.
