@@ -117,11 +117,17 @@ bool Convergence::HasNobodyToAsk(const SimNode& node) const {
 }
 
 // Returns true if no membership change is in progress, every member that has started is a voter,
-// and every removed node knows that it was removed.
+// and every removed node knows that it was removed. A learner that has lost its disk stays one.
 bool Convergence::MembersAreSettled() const {
   const std::vector<state::Member>& members = run_.log.reference().members();
-  const bool are_voters = std::all_of(members.begin(), members.end(), [](const auto& member) {
-    return member.role == state::MemberRole::kVoter || member.incarnation.is_zero();
+  const auto has_lost_disk = [this](NodeId id) {
+    return std::ranges::any_of(run_.nodes, [id](const auto& node) {
+      return node->node_id() == id && (node->is_lost() || node->is_wiped());
+    });
+  };
+  const bool are_voters = std::all_of(members.begin(), members.end(), [&](const auto& member) {
+    return member.role == state::MemberRole::kVoter || member.incarnation.is_zero() ||
+           (member.role == state::MemberRole::kLearner && has_lost_disk(member.node_id));
   });
   return are_voters && std::all_of(run_.nodes.begin(), run_.nodes.end(), [this](const auto& node) {
            return !node->is_up() || node->is_wiped() || run_.log.IsMember(node->node_id()) ||
