@@ -229,7 +229,9 @@ func (p *connectionPool) startDials(now time.Duration) time.Duration {
 			dueAt = trustEndsAt
 		}
 	}
-	for _, a := range p.book.all() {
+	addresses := p.book.all() // The first dials may complete a majority.
+	sort.SliceStable(addresses, func(i, j int) bool { return addresses[i].dialAt < addresses[j].dialAt })
+	for _, a := range addresses {
 		if isNew := a.dialAt == never; isNew && p.isSearching() {
 			a.dialAt = now + step
 		} else if isNew {
@@ -260,7 +262,9 @@ func (p *connectionPool) dial(a *address, now time.Duration) {
 	} else {
 		l.dueAt = now + p.limit(l) + 3*p.roundTrip
 	}
-	l.overdueAt = now + step + p.roundTrip
+	if l.overdueAt = now; len(openDials) == 0 { // Repeated dials must not keep a dead host present.
+		l.overdueAt += step
+	}
 	p.links = append(p.links, l)
 	a.isTried, a.turn, a.dialAt = true, a.turn+1, now+p.searchPlan.roundOf(a)
 	if !p.isSearching() {
@@ -283,15 +287,12 @@ func (p *connectionPool) onConnected(l *link, now time.Duration) {
 	// A new client has measured no round trip yet, so the connect serves as one.
 	roundTrip := max(min(now-l.since, roundTripMax), p.roundTrip)
 	l.dueAt = l.since + p.limit(l) + 3*roundTrip
-	l.overdueAt = l.since + overdue + 3*p.roundTrip
 	pause := step
 	if l.address.isOwn { // The member is busy or frozen, unless a proxy has accepted the connection in vain.
 		pause = clamp(2*p.choice.leaderPatience, step, leaderPatienceMax)
 	}
-	l.address.dialAt = max(l.address.dialAt, l.since+pause+3*p.roundTrip)
-	if p.searchPlan.isBesideSpare(l) {
-		l.overdueAt = l.since + pause + 3*p.roundTrip
-	}
+	l.overdueAt = l.since + pause + 3*p.roundTrip
+	l.address.dialAt = max(l.address.dialAt, l.overdueAt)
 }
 
 // onHandshake records the node's part of the TLS handshake. Behind a balancer, a holder must get

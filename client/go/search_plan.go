@@ -41,7 +41,8 @@ func (s *searchPlan) begin(used *link, isFirst bool, now time.Duration) time.Dur
 		a.isTried = some(*s.links, func(l *link) bool { return l.hello != nil && l.node == a.node })
 		var turn time.Duration
 		switch {
-		case a.isTried && a.isOwn: // It waits until its spare is overdue.
+		case a.isTried && a.isOwn:
+			turn = step // It also waits until its spare is overdue.
 		case a.isTried:
 			turn = s.roundOf(a)
 		case a == book.leader || s.probe.clusterID == 0:
@@ -83,11 +84,7 @@ func (s *searchPlan) isWanted(a *address, now time.Duration) bool {
 	}
 	// A balancer has led to its node only by chance.
 	isLeaders := a == s.book.leader || (s.book.mayHaveSpare(a) && s.book.isLeaders(nil, a.node))
-	return isLeaders || !(s.hasMajority(now) || s.isCheckingSpare(now))
-}
-
-func (s *searchPlan) isBesideSpare(dial *link) bool {
-	return some(*s.links, func(l *link) bool { return l.hello != nil && l.node == dial.node })
+	return isLeaders || !s.hasMajority(now)
 }
 
 func (s *searchPlan) onLeaderNamed(leader *address, node uint64, roundTrip, now time.Duration) {
@@ -152,15 +149,8 @@ func (s *searchPlan) onServed() { s.backoff, s.retryAt = 0, -never }
 // The list may be outdated, so it is trusted only for a while.
 func (s *searchPlan) hasMajority(now time.Duration) bool {
 	present := filter(s.book.members, func(node uint64) bool {
-		return some(*s.links, func(l *link) bool { return l.node == node && l.state != stateDialing && now < l.overdueAt })
+		return some(*s.links, func(l *link) bool { return l.node == node && now < l.overdueAt })
 	})
 	twice := 2 * len(present)
 	return now < s.beganAt+majorityTrust && twice > len(s.book.members) && twice > len(s.book.endpoints) && twice > 3
-}
-
-// isCheckingSpare reports whether a dial is finding out if the silent spares are dead, or their
-// nodes are paused. In a pause, more dials would only cost CPU.
-func (s *searchPlan) isCheckingSpare(now time.Duration) bool {
-	checks := filter(*s.links, func(l *link) bool { return l.hello == nil && s.isBesideSpare(l) })
-	return len(checks) > 0 && !some(checks, func(l *link) bool { return now >= l.overdueAt })
 }

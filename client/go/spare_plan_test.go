@@ -229,25 +229,28 @@ func TestDeadSparesDelayTheDialsByATenthOfTheTTLOrGrace(t *testing.T) {
 	}
 }
 
-func TestPauseOfAllNodesCostsOneDialAndOneForASingleEndpoint(t *testing.T) {
-	for hosts, dials := range map[string]int{"a,b,c": 1, "a": 2} {
+func TestPauseOfAllNodesCostsDialsToAMajority(t *testing.T) {
+	for _, hosts := range []string{"a,b,c", "a"} {
 		simulate(t, endpoints(hosts), func(s *simulation) {
 			s.connect(2)
 			for _, node := range s.nodes {
 				node.reply = nil
 			}
 			s.search(2900 * ms)
-			s.expectDials(dials, dials)
+			s.expectDials(2, 2)
 		})
 	}
 }
 
-func TestDialBesideADeadSpareDelaysTheOthersUntilItIsOverdue(t *testing.T) {
-	for isFirewalled, delay := range map[bool]time.Duration{false: 3 * second, true: 1250 * ms} {
+func TestUnansweredDialsDelayTheLastMemberUntilOneIsOverdue(t *testing.T) {
+	for firewalled, delay := range map[string]time.Duration{"": 3 * second, "a": 1250 * ms, "b": 1250 * ms} {
 		simulate(t, endpoints("a"), func(s *simulation) {
 			s.connect(2)
-			s.elect("c", "bc")
-			s.nodes["b"].reply, s.nodes["b"].isFirewalled, s.nodes["c"].ignoresPolls = nil, isFirewalled, true
+			s.elect("c", "abc")
+			s.nodes["c"].ignoresPolls = true
+			for _, host := range []string{"a", "b"} {
+				s.nodes[host].reply, s.nodes[host].isFirewalled = nil, host == firewalled
+			}
 			s.breakLink()
 			s.run(delay)
 			s.expectDialsTo("c", 0, 0)
@@ -255,6 +258,16 @@ func TestDialBesideADeadSpareDelaysTheOthersUntilItIsOverdue(t *testing.T) {
 			s.expectTaken("c")
 		})
 	}
+}
+
+func TestDialsBesideDeadSparesDoNotDelayTheLeader(t *testing.T) {
+	simulate(t, endpoints("a,b,c"), func(s *simulation) {
+		s.connect(2)
+		s.nodes["b"].reply, s.nodes["c"].reply = nil, nil
+		s.breakLink()
+		s.run(1100 * ms)
+		s.expectTaken("a")
+	})
 }
 
 func TestSameLeaderGetsOnlyAsLongAsTheSearchHasLasted(t *testing.T) {

@@ -34,7 +34,7 @@ CASES = [
     ("ReliesOnSpares", lifetime.failover_to_rebooted_host, Rule.FALSE_LOSS, ""),
     ("TakesNoRelay", lifetime.failover_to_unreachable_member, Rule.FALSE_LOSS, ""),
     ("ClosesSilentConnection", lifetime.all_nodes_stopped, Rule.FALSE_LOSS, ""),
-    ("DialsEverySilentSpare", lifetime.dials_while_all_nodes_are_stopped, Rule.WRONG_RESULT, "times in a pause"),
+    ("IgnoresMajority", lifetime.dials_while_all_nodes_are_stopped, Rule.WRONG_RESULT, "times in a pause"),
     ("IgnoresDescriptors", limits.lack_of_descriptors, Rule.WRONG_RESULT, "expected [8, 0, 0]"),
     ("StaysOpen", limits.one_spare_at_each_follower, Rule.WRONG_RESULT, "expected [3, 3, 3]"),
     ("NeverBacksOff", limits.member_refuses_tcp, Rule.WRONG_RESULT, "refused dials"),

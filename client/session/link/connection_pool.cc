@@ -52,10 +52,16 @@ void ConnectionPool::Advance(LocalTime now) {
   const auto is_wanted = [&](const Address& address) {
     return is_searching() ? IsWantedInSearch(now, address) : IsWantedAsSpare(now, address);
   };
-  wakeup_ = kNeverLocal;
-  for (Address& address : addresses_) {
-    if (now >= address.dial_at && is_wanted(address)) StartDial(now, address);
-    if (is_wanted(address)) wakeup_ = std::min(wakeup_, address.dial_at);
+  // The earliest turn comes first, because the first dials may complete a majority.
+  while (true) {
+    Address* next = nullptr;
+    for (Address& address : addresses_) {
+      if ((next == nullptr || address.dial_at < next->dial_at) && is_wanted(address))
+        next = &address;
+    }
+    wakeup_ = next != nullptr ? next->dial_at : kNeverLocal;
+    if (next == nullptr || now < wakeup_) break;
+    StartDial(now, *next);
   }
 
   const auto wake_at = [&](LocalTime at) { wakeup_ = at > now ? std::min(wakeup_, at) : wakeup_; };
@@ -130,8 +136,8 @@ void ConnectionPool::BeginSearch(LocalTime poll_at, LocalTime dial_at, const Add
     address.is_tried = Count([&](const Connection& each) {
                          return each.has_answered() && each.hello.node == address.node;
                        }) > 0;
-    // An own address waits until its spare is overdue.
-    const int64_t steps = address.is_tried      ? (address.is_own ? 0 : PeersOf(address))
+    // An own address also waits until its spare is overdue.
+    const int64_t steps = address.is_tried      ? (address.is_own ? 1 : PeersOf(address))
                           : &address == hinted  ? 0
                           : address.is_endpoint ? endpoints++
                                                 : learned++;
@@ -172,7 +178,7 @@ bool ConnectionPool::IsWantedInSearch(LocalTime now, const Address& address) con
       if (address.is_own || (is_leaders && address.node == leader_.node)) return false;
     }
   }
-  return is_leaders || !(HasMajority(now) || IsCheckingSpare(now));
+  return is_leaders || !HasMajority(now);
 }
 
 // One node of a majority hears of any leader. The list may be outdated, so it is trusted only for a
@@ -180,24 +186,13 @@ bool ConnectionPool::IsWantedInSearch(LocalTime now, const Address& address) con
 bool ConnectionPool::HasMajority(LocalTime now) const {
   const auto answers = [&](NodeId member) {
     return Count([&](const Connection& each) {
-             return each.hello.node == member && each.state >= State::kConnected &&
-                    now < OverdueAt(each);
+             return each.hello.node == member && now < OverdueAt(each);
            }) > 0;
   };
   const int64_t endpoints = std::ranges::count(addresses_, true, &Address::is_endpoint);
   const int64_t size = std::max<int64_t>({std::ssize(members_), endpoints, 3});
   return now < AddMs(search_began_at_, kMajorityTrustMs) &&
          2 * std::ranges::count_if(members_, answers) > size;
-}
-
-// Silent spares are dead, or their nodes are paused. One dial shows which, and in a pause more would
-// only cost CPU.
-bool ConnectionPool::IsCheckingSpare(LocalTime now) const {
-  LocalTime overdue_at = kNeverLocal;
-  for (const Connection& each : connections_) {
-    if (IsBesideSpare(each)) overdue_at = std::min(overdue_at, OverdueAt(each));
-  }
-  return now < overdue_at && overdue_at != kNeverLocal;
 }
 
 bool ConnectionPool::IsLeaders(absl::string_view address, NodeId node) const {

@@ -137,6 +137,7 @@ class ConnectionPool {
     LocalTime since{};  // when it was dialled or polled
     LocalTime due{};    // when to poll it if it is idle, and otherwise when to close it
     LocalTime connected_at{};
+    LocalTime dial_overdue_at{};
     LocalTime relay_at{};  // until when it must not relay to the leader that it has failed to reach
     bool is_short = false;     // the last dial that its address may have
     bool is_awaited = false;   // The node has begun to answer, so a second dial would not help.
@@ -168,7 +169,6 @@ class ConnectionPool {
   [[nodiscard]] bool NeedsSpare(NodeId node) const;
   [[nodiscard]] bool IsLeaders(absl::string_view address, NodeId node) const;
   [[nodiscard]] bool HasMajority(LocalTime now) const;
-  [[nodiscard]] bool IsCheckingSpare(LocalTime now) const;
   void CloseSurplus();
   [[nodiscard]] bool IsUsable(LocalTime now, const Connection& connection) const;
   [[nodiscard]] LocalTime RelayAt(const Connection& connection) const;
@@ -187,9 +187,6 @@ class ConnectionPool {
   // Returns the time from the dial to the hello, without the round trips.
   [[nodiscard]] int64_t LimitMs(const Connection& dial) const;
   [[nodiscard]] int64_t ConnectTimeoutMs() const;
-  // Returns the time from a dial that an address has accepted to the next one, without round trips.
-  [[nodiscard]] int64_t AcceptedPauseNs(bool is_own) const;
-  [[nodiscard]] bool IsBesideSpare(const Connection& dial) const;
   void Poll(LocalTime now, Connection& connection);
   [[nodiscard]] std::string HelloOf(const Connection& connection) const;
   // From this time on, an unanswered connection counts as absent.

@@ -38,6 +38,11 @@ void ConnectionPool::StartClock(LocalTime now, Connection& dial) const {
   dial.due =
       now + (dial.is_short ? std::max({kStepMs * kNanosPerMilli, limit_ns / 2, 2 * round_trip_ns_})
                            : limit_ns + 3 * round_trip_ns_);
+  // Repeated dials must not keep a dead host present.
+  const size_t dials = Count([&dial](const Connection& each) {
+    return !each.has_answered() && each.address == dial.address;
+  });
+  dial.dial_overdue_at = AddMs(now, dials > 1 ? 0 : kStepMs);
 }
 
 int64_t ConnectionPool::LimitMs(const Connection& dial) const {
@@ -49,19 +54,6 @@ int64_t ConnectionPool::LimitMs(const Connection& dial) const {
 
 int64_t ConnectionPool::ConnectTimeoutMs() const {
   return std::min(options_.connect_timeout_ms, kDurationMsMax);
-}
-
-// A member that has accepted a connection is busy or frozen, unless a proxy has done so in vain.
-int64_t ConnectionPool::AcceptedPauseNs(bool is_own) const {
-  return std::clamp(is_own ? 2 * leader_patience_ns_ : 0, kStepMs * kNanosPerMilli,
-                    kLeaderPatienceMsMax * kNanosPerMilli);
-}
-
-bool ConnectionPool::IsBesideSpare(const Connection& dial) const {
-  const auto is_its_spare = [&dial](const Connection& each) {
-    return each.has_answered() && each.hello.node == dial.hello.node;
-  };
-  return !dial.has_answered() && Count(is_its_spare) > 0;
 }
 
 void ConnectionPool::PutOff(LinkId link) {
@@ -97,8 +89,12 @@ std::string ConnectionPool::OnConnected(LocalTime now, LinkId link, const LinkId
   const int64_t connect_ns = std::min(now - dial->since, kRoundTripNsMax);
   dial->due = AddMs(dial->since, LimitMs(*dial)) + 3 * std::max(connect_ns, round_trip_ns_);
   if (Address* const address = FindAddress(dial->address)) {
-    const int64_t pause_ns = AcceptedPauseNs(address->is_own);
-    address->dial_at = std::max(address->dial_at, dial->since + pause_ns + 3 * round_trip_ns_);
+    // A member that has accepted a connection is busy or frozen, unless a proxy has done so in vain.
+    const int64_t pause_ns =
+        std::clamp(address->is_own ? 2 * leader_patience_ns_ : 0, kStepMs * kNanosPerMilli,
+                   kLeaderPatienceMsMax * kNanosPerMilli);
+    dial->dial_overdue_at = dial->since + pause_ns + 3 * round_trip_ns_;
+    address->dial_at = std::max(address->dial_at, dial->dial_overdue_at);
   }
   dial->is_parking = ParksAt(dial->address) && !is_searching();
   return dial->is_parking ? RequestEncoder::StandbyHello(cluster_id_) : HelloOf(*dial);
@@ -137,15 +133,9 @@ void ConnectionPool::Poll(LocalTime now, Connection& connection) {
 }
 
 LocalTime ConnectionPool::OverdueAt(const Connection& connection) const {
-  const int64_t usual_ns = kOverdueMs * kNanosPerMilli;
-  if (connection.state == State::kConnected) {
-    const int64_t pause_ns =
-        IsBesideSpare(connection) ? AcceptedPauseNs(/*is_own=*/true) : usual_ns;
-    return connection.since + pause_ns + 3 * round_trip_ns_;
-  }
-  if (connection.state == State::kDialling && IsBesideSpare(connection))
-    return AddMs(connection.since, kStepMs) + round_trip_ns_;
+  if (!connection.has_answered()) return connection.dial_overdue_at;
   if (connection.state != State::kPolled) return kNeverLocal;
+  const int64_t usual_ns = kOverdueMs * kNanosPerMilli;
   // A spare may be dead without a sign. A parked one has had its time, and its reply needs no leader.
   const int64_t first_ns = connection.hello.is_parked ? kStepMs * kNanosPerMilli : usual_ns;
   return connection.since + round_trip_ns_ +

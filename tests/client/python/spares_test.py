@@ -1,4 +1,5 @@
 """Spare connections in the core, with scripted nodes and simulated time, and their budget."""
+import itertools
 import os
 import resource
 import unittest
@@ -186,25 +187,33 @@ class SparesTest(CoreTestCase):
         self.run_for(2 * TTL)
         self.assertEqual((hold.loss, self.attached(), self.link_to("a")), ("", [], next(iter(links))))
 
-    def test_three_seconds_of_silence_cost_one_dial_and_one_for_a_single_endpoint(self):
-        for endpoints, dials in (("a,b,c", 1), ("a", 2)):
-            self.hold_with_spares(endpoints=endpoints)
+    def test_three_seconds_of_silence_cost_dials_to_a_majority(self):
+        for endpoints, grace in itertools.product(("a,b,c", "a"), (0, 5)):
+            self.hold_with_spares(endpoints=endpoints, grace=grace)
             self.nodes = dict.fromkeys("abc", FROZEN)
-            self.run_for(3)
-            self.assertEqual(len(self.dialed()), dials)
+            self.run_for(2.9)
+            self.assertIn(self.dialed(), (["a", "b"], ["a", "c"]))
 
-    def test_a_dial_beside_a_dead_spare_delays_the_others_until_it_is_overdue(self):
-        for firewalled, delay in ((set(), 3), ({"b"}, 1.25)):
+    def test_unanswered_dials_delay_the_last_member_until_one_is_overdue(self):
+        for firewalled, delay in ((set(), 3), ({"a"}, 1.25), ({"b"}, 1.25)):
             self.hold_with_spares()
             self.elect("c", "c")
             reply = self.nodes["c"][wire.HELLO]
             self.nodes["c"][wire.HELLO] = lambda request, reply=reply: reply if request.magic else SILENT
-            self.nodes["b"], self.firewalled = FROZEN, firewalled
+            self.nodes |= dict.fromkeys("ab", FROZEN)
+            self.firewalled = firewalled
             self.break_links("a")
             self.run_for(delay)
             self.assertNotIn("c", self.dialed())
             self.run_for(0.1)
             self.assertEqual(self.attached(), ["c"])
+
+    def test_dials_beside_dead_spares_do_not_delay_the_leader(self):
+        self.hold_with_spares(endpoints="a,b,c")
+        self.nodes |= dict.fromkeys("bc", FROZEN)
+        self.break_links("a")
+        self.run_for(1.1)
+        self.assertEqual(self.attached(), ["a"])
 
     def test_dead_spares_delay_the_dials_by_a_tenth_of_the_ttl_or_grace(self):
         for grace, delay in ((0, 1), (3, 0.3)):

@@ -114,7 +114,7 @@ FAULTS = {
     "ClosesSparesAtEachCheck": wrap(Spares, "_on_files_read", close_spares),
     "HasNoTcpKeepAlive": replace(transport, "_probe_while_idle", ignore),
     "ReliesOnSpares": wrap(SearchPlan, "is_wanted", lambda real, plan, *arguments: not plan._book.members and real(plan, *arguments)),
-    "DialsEverySilentSpare": replace(SearchPlan, "_is_checking_spare", ignore),
+    "IgnoresMajority": replace(SearchPlan, "_has_majority", ignore),
     "TakesNoRelay": replace(ConnectionChoice, "relay_at", lambda *arguments: NEVER),
     "ClosesSilentConnection": wrap(Machine, "_maintain_link", close_when_silent),
     "IgnoresDescriptors": replace(SpareBudget, "on_descriptor", ignore),

@@ -277,7 +277,7 @@ def all_nodes_stopped(program: Program) -> None:
 
 @spare_scenario(own_cluster=True)
 def dials_while_all_nodes_are_stopped(program: Program) -> None:
-    """A holder dials its endpoint and one follower. In a crowd, more dials would take the CPU that the renewals need."""
+    """A holder dials only a majority of them. In a crowd, more dials would take the CPU that the renewals need."""
     def send(number: int) -> float:
         sent_at = time.monotonic()
         for node in NODES:

@@ -167,7 +167,7 @@ class ConnectionPool:
         """Returns the time of the next dial."""
         is_searching, due_at = self.mode is Mode.SEARCHING, NEVER
         is_wanted = self._search.is_wanted if is_searching else self._spares.is_wanted
-        for address in self.book:
+        for address in sorted(self.book, key=lambda each: each.dial_at):  # The first dials may complete a majority.
             if address.dial_at == NEVER:  # It is new.
                 address.dial_at = now + STEP if is_searching else self._spares.next_dial_at(address, now)
             if now >= address.dial_at and is_wanted(address, now):
@@ -190,7 +190,7 @@ class ConnectionPool:
             dial.due_at = now + max(STEP, self._limit(dial) / 2, 2 * self._round_trip)
         else:
             dial.due_at = now + self._limit(dial) + 3 * self._round_trip
-        dial.overdue_at = now + STEP + self._round_trip
+        dial.overdue_at = now if open_dials else now + STEP  # Repeated dials must not keep a dead host present.
         self.links[dial.id] = dial
         self._outputs.dial.append((dial.id, address.endpoint))
         address.is_tried = True
@@ -209,8 +209,8 @@ class ConnectionPool:
         dial.due_at = dial.since + self._limit(dial) + 3 * round_trip
         # A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
         pause = clamp(2 * self._leader_patience if dial.address.is_own else 0, STEP, timers.LEADER_PATIENCE_MAX)
-        dial.address.dial_at = max(dial.address.dial_at, dial.since + pause + 3 * self._round_trip)
-        dial.overdue_at = dial.since + (pause if self._search.is_beside_spare(dial) else timers.OVERDUE) + 3 * self._round_trip
+        dial.overdue_at = dial.since + pause + 3 * self._round_trip
+        dial.address.dial_at = max(dial.address.dial_at, dial.overdue_at)
 
     def on_handshake(self, dial: Link, has_holds: bool, now: float) -> None:
         """Behind a balancer, a holder must get past a node that freezes in the middle of a handshake."""

@@ -33,7 +33,7 @@ class SearchPlan:
             address.failure = None
             address.is_tried = any(link.hello and link.node == address.node for link in self._links)
             if address.is_tried:
-                turn = 0 if address.is_own else self.peers_of(address)  # An own address waits until its spare is overdue.
+                turn = 1 if address.is_own else self.peers_of(address)  # An own address also waits until its spare is overdue.
             elif address is book.leader or not self._probe.cluster_id:
                 turn = 0
             else:
@@ -54,10 +54,7 @@ class SearchPlan:
             if link.hello and link.node == address.node and now < link.overdue_at and has_one_node:
                 return False
         node = address.node if self._book.may_have_spare(address) else 0  # A balancer has led there only by chance.
-        return self._book.is_leaders(address, node) or not (self._has_majority(now) or self._is_checking_spare(now))
-
-    def is_beside_spare(self, dial: Link) -> bool:
-        return any(link.hello and link.node == dial.node for link in self._links)
+        return self._book.is_leaders(address, node) or not self._has_majority(now)
 
     def on_leader_named(self, leader: Address, node: int, round_trip: float, now: float) -> None:
         self._book.leader, self._book.leader_node = leader, node
@@ -98,12 +95,7 @@ class SearchPlan:
 
     def _has_majority(self, now: float) -> bool:
         """One node of a majority hears of any leader. The list may be outdated, so it is trusted only for a while."""
-        present = {link.node for link in self._links if link.state is not State.DIALING and now < link.overdue_at}
+        present = {link.node for link in self._links if now < link.overdue_at}
         members = self._book.members
         size = max(len(members), len(self._book.endpoints), 3)
         return now < self.began_at + timers.MAJORITY_TRUST and 2 * len(present.intersection(members)) > size
-
-    def _is_checking_spare(self, now: float) -> bool:
-        """Silent spares are dead, or their nodes are paused. One dial shows which, and in a pause more would only cost CPU."""
-        checks = [link.overdue_at for link in self._links if not link.hello and self.is_beside_spare(link)]
-        return now < min(checks, default=-NEVER)

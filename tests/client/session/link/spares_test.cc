@@ -4,7 +4,6 @@
 
 #include <map>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "tests/client/session/link/pool_world.h"
@@ -218,19 +217,33 @@ TEST(PoolSpares, ThatAreSilentDelayTheDialsByASecondAndStayOpen) {
   EXPECT_EQ(world.open.size(), 2u);
 }
 
-TEST(PoolSpares, ThatAreDeadAreCheckedByOneDialUntilItIsOverdue) {
-  for (const auto& [b_does, delay_ms] :
-       {std::pair{Does::kAccept, 3'000}, {Does::kNothing, 1'250}}) {
+TEST(PoolSpares, ThatAreDeadLeaveTheLastMemberUntilAnotherDialIsOverdue) {
+  struct Row {
+    Does a, b;
+    int64_t delay_ms;
+  };
+  for (const Row& row :
+       {Row{Does::kAccept, Does::kAccept, 3'000}, Row{Does::kNothing, Does::kAccept, 1'250},
+        Row{Does::kAccept, Does::kNothing, 1'250}}) {
     Spares world({});
     world.Prepare();
     world.Elect("c");
     world.polled = Does::kNothing;
-    world.faulty = {{"a", {Does::kRefuse}}, {"b", {b_does}}};
+    world.faulty = {{"a", {row.a}}, {"b", {row.b}}};
     world.pool.Search(world.now, {});
-    EXPECT_FALSE(world.Pass(delay_ms));
+    EXPECT_FALSE(world.Pass(row.delay_ms));
     EXPECT_EQ(world.CountOf("c"), 0);
     EXPECT_TRUE(world.Pass(100));
   }
+}
+
+TEST(PoolSpares, ThatAreDeadDoNotTakeTheLeadersTurn) {
+  Spares world({.endpoints = {"a", "b", "c"}});
+  world.Prepare();
+  world.polled = Does::kNothing;
+  world.faulty = {{"b", {Does::kAccept}}, {"c", {Does::kAccept}}};
+  world.pool.Search(world.now, {});
+  EXPECT_TRUE(world.Pass(1'100));
 }
 
 TEST(PoolSpares, ThatAreDeadDelayASessionWithAShortTtlLess) {

@@ -5,6 +5,7 @@ import static lockd.Timers.DIAL_TIMEOUT;
 import static lockd.Timers.STEP;
 
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Random;
 import java.util.function.Consumer;
@@ -214,8 +215,8 @@ final class ConnectionPool {
     dial.dueAt = dial.since + limit(dial) + 3 * Math.max(Math.min(now - dial.since, Timers.ROUND_TRIP_MAX), roundTrip);
     // A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
     long pause = Timers.clamp(dial.address.isOwn ? 2 * choice.leaderPatience : 0, STEP, Timers.LEADER_PATIENCE_MAX);
-    dial.address.dialAt = Math.max(dial.address.dialAt, dial.since + pause + 3 * roundTrip);
-    dial.overdueAt = dial.since + (search.isBesideSpare(dial) ? pause : Timers.OVERDUE) + 3 * roundTrip;
+    dial.overdueAt = dial.since + pause + 3 * roundTrip;
+    dial.address.dialAt = Math.max(dial.address.dialAt, dial.overdueAt);
   }
 
   /** Behind a balancer, a holder must get past a node that freezes in the middle of a handshake. */
@@ -227,7 +228,9 @@ final class ConnectionPool {
   /** Returns the time of the next dial. */
   private long startDials(long now) {
     long next = NEVER;
-    for (Address address : book.all()) {
+    List<Address> addresses = book.all();
+    addresses.sort(Comparator.comparingLong(address -> address.dialAt)); // The first dials may complete a majority.
+    for (Address address : addresses) {
       if (address.dialAt == NEVER) address.dialAt = isSearching() ? now + STEP : spares.nextDialAt(address, now); // It is new.
       if (now >= address.dialAt && isWanted(address, now)) dial(address, now);
       if (isWanted(address, now)) next = Math.min(next, address.dialAt);
@@ -252,7 +255,7 @@ final class ConnectionPool {
     dial.isShort = openDials >= (address.isEndpoint && peers == 1 ? 2 : 1);
     // A new dial notices the end of a silence sooner than TCP's retransmission.
     dial.dueAt = now + (dial.isShort ? Math.max(Math.max(STEP, limit(dial) / 2), 2 * roundTrip) : limit(dial) + 3 * roundTrip);
-    dial.overdueAt = now + STEP + roundTrip;
+    dial.overdueAt = openDials > 0 ? now : now + STEP; // Repeated dials must not keep a dead host present.
     links.add(dial);
     connect.accept(dial);
     address.isTried = true;

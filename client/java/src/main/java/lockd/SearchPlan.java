@@ -44,7 +44,7 @@ final class SearchPlan {
       for (Link link : links) address.isTried |= link.hello != null && link.node == address.node;
       int turn = 0;
       if (address.isTried) {
-        turn = address.isOwn ? 0 : peersOf(address); // An own address waits until its spare is overdue.
+        turn = address.isOwn ? 1 : peersOf(address); // An own address also waits until its spare is overdue.
       } else if (address != book.leader && probe.clusterId != 0) {
         turn = address.isEndpoint ? endpointTurn++ : learnedTurn++;
       }
@@ -65,11 +65,7 @@ final class SearchPlan {
       if (link.hello != null && link.node == address.node && now < link.overdueAt && hasOneNode) return false;
     }
     long node = book.mayHaveSpare(address) ? address.node : 0; // A balancer has led there only by chance.
-    return book.isLeaders(address, node) || !(hasMajority(now) || isCheckingSpare(now));
-  }
-
-  boolean isBesideSpare(Link dial) {
-    return links.stream().anyMatch(link -> link.hello != null && link.node == dial.node);
+    return book.isLeaders(address, node) || !hasMajority(now);
   }
 
   void onLeaderNamed(Address leader, long node, long roundTrip, long now) {
@@ -124,18 +120,9 @@ final class SearchPlan {
   private boolean hasMajority(long now) {
     int present = 0;
     for (long member : book.members) {
-      if (links.stream().anyMatch(it -> it.node == member && it.state != Link.State.DIALING && now < it.overdueAt)) present++;
+      if (links.stream().anyMatch(it -> it.node == member && now < it.overdueAt)) present++;
     }
     int size = Math.max(Math.max(book.members.size(), book.endpoints.size()), 3);
     return now < beganAt + Timers.MAJORITY_TRUST && 2 * present > size;
-  }
-
-  /** Silent spares are dead, or their nodes are paused. One dial shows which, and in a pause more would only cost CPU. */
-  private boolean isCheckingSpare(long now) {
-    long overdueAt = NEVER;
-    for (Link link : links) {
-      if (link.hello == null && isBesideSpare(link)) overdueAt = Math.min(overdueAt, link.overdueAt);
-    }
-    return now < overdueAt && overdueAt != NEVER;
   }
 }

@@ -233,29 +233,38 @@ public class SparesTest {
   }
 
   @Test
-  public void aPauseOfAllNodesCostsOneDialAndOneForASingleEndpoint() {
+  public void aPauseOfAllNodesCostsDialsToAMajority() {
     for (String endpoints : List.of("a,b,c", "a")) {
       SimulatedClient client = begin(endpoints, 2).warmUp(3000);
       client.freeze("a", "b", "c");
       client.isSilent = true;
       client.run(2900);
-      assertEquals(endpoints.equals("a") ? 2 : 1, client.dialed.size());
+      assertEquals(2, client.dialed.size());
     }
   }
 
   @Test
-  public void aDialBesideADeadSpareDelaysTheOthersUntilItIsOverdue() {
-    for (boolean isFirewalled : new boolean[] {false, true}) {
+  public void unansweredDialsDelayTheLastMemberUntilOneIsOverdue() {
+    for (String firewalled : List.of("", "a", "b")) {
       SimulatedClient client = holdWithSpares().elect("c", "c", SPARES);
       client.nodes.get("c").poll = null;
-      client.freeze("b");
-      if (isFirewalled) client.firewalled.add("b");
+      client.freeze("a", "b");
+      client.firewalled.add(firewalled);
       client.breakLink();
-      client.run(isFirewalled ? 1250 : 3000);
+      client.run(firewalled.isEmpty() ? 3000 : 1250);
       assertEquals(0, client.dialsTo("c"));
       client.run(100);
       assertEquals(List.of("c"), client.taken);
     }
+  }
+
+  @Test
+  public void dialsBesideDeadSparesDoNotDelayTheLeader() {
+    SimulatedClient client = begin("a,b,c", 2).warmUp(3000);
+    client.freeze("b", "c");
+    client.breakLink();
+    client.run(1100);
+    assertEquals(List.of("a"), client.taken);
   }
 
   @Test
