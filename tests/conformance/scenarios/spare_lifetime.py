@@ -113,16 +113,22 @@ def renewed_certificate(program: Program) -> None:
     """The client replaces one spare at a time, and keeps the connection that it uses."""
     hold = program.hold_with_spares()
     used, *old = program.ports()
+    unchanged_at = time.monotonic()  # A sample can take seconds, so the interval begins with the last one that showed no change.
 
     def replaced() -> int:
-        return sum(len(now) == 1 and now != before for now, before in zip(program.spares(), old))
+        nonlocal unchanged_at
+        asked_at = time.monotonic()
+        count = sum(len(now) == 1 and now != before for now, before in zip(program.spares(), old))
+        if count == 0:
+            unchanged_at = asked_at
+        return count
 
     program.install(program.issue())
     program.expect("whether it has replaced a spare", lambda: replaced() > 0, True)
-    first_at = time.monotonic()
     program.expect("replaced spares", replaced, 2)
-    if (interval := time.monotonic() - first_at) < 4:  # The checks of the files are at least 10 s apart.
-        raise Violation(Rule.EARLY, f"{hold} has replaced both spares within {interval:.1f} s", OUTAGE_TOLERATED)
+    if (interval := time.monotonic() - unchanged_at) < 5:  # The checks of the files are at least 10 s apart.
+        # A stall of the client alone can start a search that replaces a spare. A real fault fails each repetition.
+        raise Violation(Rule.EARLY, f"{hold} has replaced both spares within {interval:.1f} s", tolerance=0)
     new = program.spares()
     program.cluster.revoke(program.certificate, program.followers)  # This would close a spare that has the old certificate.
     time.sleep(1)
@@ -289,13 +295,13 @@ def dials_while_all_nodes_are_stopped(program: Program) -> None:
     program.run.group.together(lambda: None)  # The other adapters may need seconds to get here.
     before = program.dials()
     stopped_at = program.run.group.together(lambda: send(signal.SIGSTOP))
+    dials = 0
     try:
-        time.sleep(max(0.0, stopped_at + _PAUSE - time.monotonic()))
-        dials, counted_at = program.dials() - before, time.monotonic()
+        sample = program.dials()
+        while time.monotonic() < stopped_at + _PAUSE:  # The third dial is due after 3.5 s, so a later sample does not count.
+            dials, sample = sample - before, program.dials()
     finally:
         program.run.group.together(lambda: send(signal.SIGCONT))
-    if dials > 2 and counted_at > stopped_at + _PAUSE + 0.3:  # The third dial is due 3.5 s after the stop at the earliest.
-        raise Inconclusive("the dials were counted too late")
     if dials > 2:
         raise Violation(Rule.WRONG_RESULT, f"{hold} has dialled {dials} times in a pause of {_PAUSE:g} s", OUTAGE_TOLERATED)
     program.release(hold)
