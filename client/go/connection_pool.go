@@ -262,7 +262,7 @@ func (p *connectionPool) dial(a *address, now time.Duration) {
 	} else {
 		l.dueAt = now + p.limit(l) + 3*p.roundTrip
 	}
-	if l.overdueAt = now; len(openDials) == 0 { // Repeated dials must not keep a dead host present.
+	if l.overdueAt = now; p.mayBePaused() && len(openDials) == 0 { // A dead host must not stay present.
 		l.overdueAt += step
 	}
 	p.links = append(p.links, l)
@@ -291,8 +291,16 @@ func (p *connectionPool) onConnected(l *link, now time.Duration) {
 	if l.address.isOwn { // The member is busy or frozen, unless a proxy has accepted the connection in vain.
 		pause = clamp(2*p.choice.leaderPatience, step, leaderPatienceMax)
 	}
-	l.overdueAt = l.since + pause + 3*p.roundTrip
-	l.address.dialAt = max(l.address.dialAt, l.overdueAt)
+	l.address.dialAt = max(l.address.dialAt, l.since+pause+3*p.roundTrip)
+	if l.overdueAt = l.since + overdue + 3*p.roundTrip; p.mayBePaused() {
+		l.overdueAt = l.since + pause + 3*p.roundTrip
+	}
+}
+
+// mayBePaused reports whether a spare is silent. It is dead, or its node is paused. In a pause, a
+// crowd's dials take the CPU that its renewals need.
+func (p *connectionPool) mayBePaused() bool {
+	return some(p.links, func(l *link) bool { return l.isUnheard })
 }
 
 // onHandshake records the node's part of the TLS handshake. Behind a balancer, a holder must get

@@ -260,6 +260,17 @@ func TestUnansweredDialsDelayTheLastMemberUntilOneIsOverdue(t *testing.T) {
 	}
 }
 
+func TestWithoutSparesUnansweredDialsDelayTheLastMemberByASecond(t *testing.T) {
+	simulate(t, endpoints("a"), func(s *simulation) {
+		s.connect(0)
+		s.elect("c", "abc")
+		s.nodes["a"].reply, s.nodes["b"].reply = nil, nil
+		s.breakLink()
+		s.run(1400 * ms)
+		s.expectTaken("c")
+	})
+}
+
 func TestDialsBesideDeadSparesDoNotDelayTheLeader(t *testing.T) {
 	simulate(t, endpoints("a,b,c"), func(s *simulation) {
 		s.connect(2)

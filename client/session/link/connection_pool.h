@@ -187,6 +187,7 @@ class ConnectionPool {
   // Returns the time from the dial to the hello, without the round trips.
   [[nodiscard]] int64_t LimitMs(const Connection& dial) const;
   [[nodiscard]] int64_t ConnectTimeoutMs() const;
+  [[nodiscard]] bool MayBePaused() const;
   void Poll(LocalTime now, Connection& connection);
   [[nodiscard]] std::string HelloOf(const Connection& connection) const;
   // From this time on, an unanswered connection counts as absent.

@@ -42,7 +42,13 @@ void ConnectionPool::StartClock(LocalTime now, Connection& dial) const {
   const size_t dials = Count([&dial](const Connection& each) {
     return !each.has_answered() && each.address == dial.address;
   });
-  dial.dial_overdue_at = AddMs(now, dials > 1 ? 0 : kStepMs);
+  dial.dial_overdue_at = AddMs(now, MayBePaused() && dials == 1 ? kStepMs : 0);
+}
+
+// A silent spare is dead, or its node is paused. In a pause, a crowd's dials take the CPU that its
+// renewals need.
+bool ConnectionPool::MayBePaused() const {
+  return Count([](const Connection& each) { return each.is_unheard; }) > 0;
 }
 
 int64_t ConnectionPool::LimitMs(const Connection& dial) const {
@@ -93,8 +99,9 @@ std::string ConnectionPool::OnConnected(LocalTime now, LinkId link, const LinkId
     const int64_t pause_ns =
         std::clamp(address->is_own ? 2 * leader_patience_ns_ : 0, kStepMs * kNanosPerMilli,
                    kLeaderPatienceMsMax * kNanosPerMilli);
-    dial->dial_overdue_at = dial->since + pause_ns + 3 * round_trip_ns_;
-    address->dial_at = std::max(address->dial_at, dial->dial_overdue_at);
+    address->dial_at = std::max(address->dial_at, dial->since + pause_ns + 3 * round_trip_ns_);
+    const int64_t patience_ns = MayBePaused() ? pause_ns : kOverdueMs * kNanosPerMilli;
+    dial->dial_overdue_at = dial->since + patience_ns + 3 * round_trip_ns_;
   }
   dial->is_parking = ParksAt(dial->address) && !is_searching();
   return dial->is_parking ? RequestEncoder::StandbyHello(cluster_id_) : HelloOf(*dial);

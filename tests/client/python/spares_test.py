@@ -208,6 +208,15 @@ class SparesTest(CoreTestCase):
             self.run_for(0.1)
             self.assertEqual(self.attached(), ["c"])
 
+    def test_without_spares_unanswered_dials_delay_the_last_member_by_a_second(self):
+        self.begin(budget=0)
+        self.acquire(3)
+        self.elect("c", "c")
+        self.nodes |= dict.fromkeys("ab", FROZEN)
+        self.break_links("a")
+        self.run_for(1.4)
+        self.assertEqual(self.attached(), ["c"])
+
     def test_dials_beside_dead_spares_do_not_delay_the_leader(self):
         self.hold_with_spares(endpoints="a,b,c")
         self.nodes |= dict.fromkeys("bc", FROZEN)

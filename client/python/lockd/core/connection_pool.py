@@ -190,7 +190,7 @@ class ConnectionPool:
             dial.due_at = now + max(STEP, self._limit(dial) / 2, 2 * self._round_trip)
         else:
             dial.due_at = now + self._limit(dial) + 3 * self._round_trip
-        dial.overdue_at = now if open_dials else now + STEP  # Repeated dials must not keep a dead host present.
+        dial.overdue_at = now + STEP if self._may_be_paused() and not open_dials else now  # A dead host must not stay present.
         self.links[dial.id] = dial
         self._outputs.dial.append((dial.id, address.endpoint))
         address.is_tried = True
@@ -209,8 +209,12 @@ class ConnectionPool:
         dial.due_at = dial.since + self._limit(dial) + 3 * round_trip
         # A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
         pause = clamp(2 * self._leader_patience if dial.address.is_own else 0, STEP, timers.LEADER_PATIENCE_MAX)
-        dial.overdue_at = dial.since + pause + 3 * self._round_trip
-        dial.address.dial_at = max(dial.address.dial_at, dial.overdue_at)
+        dial.address.dial_at = max(dial.address.dial_at, dial.since + pause + 3 * self._round_trip)
+        dial.overdue_at = dial.since + (pause if self._may_be_paused() else timers.OVERDUE) + 3 * self._round_trip
+
+    def _may_be_paused(self) -> bool:
+        """A silent spare is dead, or its node is paused. In a pause, a crowd's dials take the CPU that its renewals need."""
+        return any(link.is_unheard for link in self.links.values())
 
     def on_handshake(self, dial: Link, has_holds: bool, now: float) -> None:
         """Behind a balancer, a holder must get past a node that freezes in the middle of a handshake."""

@@ -237,6 +237,14 @@ TEST(PoolSpares, ThatAreDeadLeaveTheLastMemberUntilAnotherDialIsOverdue) {
   }
 }
 
+TEST(PoolSpares, AreTheOnlyReasonForDialsToDelayTheLastMemberByMoreThanASecond) {
+  Spares world({.budget = 0});
+  world.Elect("c");
+  world.faulty = {{"a", {Does::kAccept}}, {"b", {Does::kAccept}}};
+  world.pool.Search(world.now, {});
+  EXPECT_TRUE(world.Pass(1'400));
+}
+
 TEST(PoolSpares, ThatAreDeadDoNotTakeTheLeadersTurn) {
   Spares world({.endpoints = {"a", "b", "c"}});
   world.Prepare();

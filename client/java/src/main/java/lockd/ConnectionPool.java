@@ -215,8 +215,13 @@ final class ConnectionPool {
     dial.dueAt = dial.since + limit(dial) + 3 * Math.max(Math.min(now - dial.since, Timers.ROUND_TRIP_MAX), roundTrip);
     // A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
     long pause = Timers.clamp(dial.address.isOwn ? 2 * choice.leaderPatience : 0, STEP, Timers.LEADER_PATIENCE_MAX);
-    dial.overdueAt = dial.since + pause + 3 * roundTrip;
-    dial.address.dialAt = Math.max(dial.address.dialAt, dial.overdueAt);
+    dial.address.dialAt = Math.max(dial.address.dialAt, dial.since + pause + 3 * roundTrip);
+    dial.overdueAt = dial.since + (mayBePaused() ? pause : Timers.OVERDUE) + 3 * roundTrip;
+  }
+
+  /** A silent spare is dead, or its node is paused. In a pause, a crowd's dials take the CPU that its renewals need. */
+  private boolean mayBePaused() {
+    return links.stream().anyMatch(link -> link.isUnheard);
   }
 
   /** Behind a balancer, a holder must get past a node that freezes in the middle of a handshake. */
@@ -255,7 +260,7 @@ final class ConnectionPool {
     dial.isShort = openDials >= (address.isEndpoint && peers == 1 ? 2 : 1);
     // A new dial notices the end of a silence sooner than TCP's retransmission.
     dial.dueAt = now + (dial.isShort ? Math.max(Math.max(STEP, limit(dial) / 2), 2 * roundTrip) : limit(dial) + 3 * roundTrip);
-    dial.overdueAt = openDials > 0 ? now : now + STEP; // Repeated dials must not keep a dead host present.
+    dial.overdueAt = mayBePaused() && openDials == 0 ? now + STEP : now; // A dead host must not stay present.
     links.add(dial);
     connect.accept(dial);
     address.isTried = true;

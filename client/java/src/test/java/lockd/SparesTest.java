@@ -259,6 +259,15 @@ public class SparesTest {
   }
 
   @Test
+  public void withoutSparesUnansweredDialsDelayTheLastMemberByASecond() {
+    SimulatedClient client = begin("a", 0).warmUp(3000).elect("c", "c", SPARES);
+    client.freeze("a", "b");
+    client.breakLink();
+    client.run(1400);
+    assertEquals(List.of("c"), client.taken);
+  }
+
+  @Test
   public void dialsBesideDeadSparesDoNotDelayTheLeader() {
     SimulatedClient client = begin("a,b,c", 2).warmUp(3000);
     client.freeze("b", "c");
