@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(lockd VERSION 0.8.0 LANGUAGES CXX)
+project(lockd VERSION 0.9.0 LANGUAGES CXX)
 
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/tools/cmake)
 include(LockdBuild)

@@ -14,7 +14,7 @@ from .records import Event, Holder, LockInfo
 from .rlock import AsyncRLock, RLock
 from .tls_files import tls_context
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
 
 __all__ = [
     "AsyncClient", "AsyncElection", "AsyncLock", "AsyncRLock", "AsyncWatch", "Client", "Deadlock", "Denied", "Election",

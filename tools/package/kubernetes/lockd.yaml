@@ -102,7 +102,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: lockd}
       containers:
         - name: lockd
-          image: lockd:0.8.0
+          image: lockd:0.9.0
           command: [/usr/bin/lockd]
           # The node's TLS files are flags, because lockctl uses the variables LOCKD_CERTIFICATE and LOCKD_KEY.
           args: [--config, "/etc/lockd/nodes/$(POD_NAME)",

@@ -38,7 +38,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           containers:
             - name: backup
-              image: lockd:0.8.0
+              image: lockd:0.9.0
               command: [/usr/bin/lockctl, snapshot, save, --keep, "14", /backups, --timeout, 1m]
               envFrom:
                 - configMapRef: {name: lockd-tls, optional: true}

@@ -32,7 +32,7 @@ items:
             labelSelector: {matchLabels: *labels}
         containers:
           - name: restore
-            image: lockd:0.8.0
+            image: lockd:0.9.0
             command: [/usr/bin/lockd, restore, "-", --config, "/etc/lockd/nodes/$(POD_NAME)", --move-aside]
             # Each pod with its node-id from lockd-config.
             args: [--peers, "1=lockd-0.lockd:7421,2=lockd-1.lockd:7421,3=lockd-2.lockd:7421"]
