@@ -1,7 +1,7 @@
 lockd_library(lockd_base
   SOURCES base/check.cc base/crc32c.cc base/local_clock.cc base/nearest_name.cc base/policy.cc base/text.cc base/text_file.cc
     base/endpoints.cc base/policy_chunks.cc base/policy_index.cc base/printed_command.cc base/system.cc
-  DEPS absl::strings absl::status absl::statusor)
+  DEPS Boost::headers absl::strings absl::status absl::statusor)
 
 # How all programs end.
 lockd_library(lockd_output SOURCES base/output.cc)

@@ -29,7 +29,7 @@ int64_t HeldMs(const LeaseHandle& lease, const client::pb::Stamp& stamp) {
 
 }  // namespace
 
-// Version 0.3.0 refuses the longer form. It must, because it would renew beyond the maximum hold.
+// Only a lease with a maximum hold time has the longer form.
 std::string FormatHandle(const LeaseHandle& lease) {
   std::string bytes;
   AppendLittle(bytes, lease.session_id);

@@ -68,7 +68,7 @@ absl::StatusOr<int64_t> ParseDurationMs(absl::string_view text) {
 }
 
 std::string FormatDurationMs(int64_t ms) {
-  // Days are shown as hours, which programs up to 0.4.0 can read back.
+  // Days are shown as hours.
   for (const Unit& unit : std::span(kUnits).subspan(1)) {
     if (ms != 0 && ms % unit.ms == 0) return absl::StrCat(ms / unit.ms, unit.name);
   }

@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include <array>
+#include <boost/locale/encoding_utf.hpp>
 #include <cerrno>
-#include <cstdint>
 #include <cstring>
 #include <filesystem>
 #include <system_error>
@@ -13,71 +13,34 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "protocol/base/shortage.h"
 
 namespace lockd {
-namespace {
 
-void AppendUtf8(uint32_t code, std::string& text) {
-  const auto rest = [&text, code](int shift) {
-    text.push_back(static_cast<char>(0x80U | ((code >> shift) & 0x3FU)));
-  };
-  if (code < 0x80) {
-    text.push_back(static_cast<char>(code));
-  } else if (code < 0x800) {
-    text.push_back(static_cast<char>(0xC0U | (code >> 6)));
-    rest(0);
-  } else if (code < 0x10000) {
-    text.push_back(static_cast<char>(0xE0U | (code >> 12)));
-    rest(6);
-    rest(0);
-  } else {
-    text.push_back(static_cast<char>(0xF0U | (code >> 18)));
-    rest(12);
-    rest(6);
-    rest(0);
-  }
+bool IsUtf8(absl::string_view text) {
+  // The conversion skips what is invalid.
+  return boost::locale::conv::utf_to_utf<char>(text.begin(), text.end()).size() == text.size();
 }
 
-std::string FromUtf16(absl::string_view bytes, bool is_big_endian) {
-  const auto unit_at = [bytes, is_big_endian](size_t i) {
-    const auto first = static_cast<uint8_t>(bytes[i]);
-    const auto second = static_cast<uint8_t>(bytes[i + 1]);
-    return is_big_endian ? uint32_t{first} << 8 | second : uint32_t{second} << 8 | first;
-  };
-  std::string text;
-  text.reserve(bytes.size());
-  for (size_t i = 0; i + 1 < bytes.size(); i += 2) {
-    uint32_t code = unit_at(i);
-    if ((code & 0xFC00U) == 0xD800 && i + 3 < bytes.size()) {
-      const uint32_t low = unit_at(i + 2);
-      if ((low & 0xFC00U) == 0xDC00) {
-        code = 0x10000 + ((code & 0x3FFU) << 10) + (low & 0x3FFU);
-        i += 2;
-      }
-    }
-    AppendUtf8(code, text);
+absl::StatusOr<std::string> Utf8Text(absl::string_view path, absl::string_view bytes) {
+  std::string text =
+      absl::StrReplaceAll(absl::StripPrefix(bytes, kByteOrderMark), {{"\r\n", "\n"}, {"\r", "\n"}});
+  size_t number = 0;
+  for (const absl::string_view line : absl::StrSplit(text, '\n')) {
+    ++number;
+    // ASCII in UTF-16 is valid UTF-8, but has zero bytes.
+    if (IsUtf8(line) && !absl::StrContains(line, '\0')) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat(path, ":", number, ": this line is not UTF-8 text; save the file as UTF-8"));
   }
   return text;
 }
 
-}  // namespace
-
-std::string PlainText(absl::string_view bytes) {
-  std::string text;
-  // These files normally start with an ASCII character. So if exactly one of the first two bytes is
-  // zero, the text is UTF-16 without a byte order mark.
-  const bool has_zero = bytes.size() >= 2 && (bytes[0] == '\0') != (bytes[1] == '\0');
-  if (absl::StartsWith(bytes, "\xFF\xFE") || (has_zero && bytes[1] == '\0')) {
-    text = FromUtf16(bytes, /*is_big_endian=*/false);
-  } else if (absl::StartsWith(bytes, "\xFE\xFF") || has_zero) {
-    text = FromUtf16(bytes, /*is_big_endian=*/true);
-  } else {
-    text = std::string(bytes);
-  }
-  return absl::StrReplaceAll(absl::StripPrefix(text, kByteOrderMark),
-                             {{"\r\n", "\n"}, {"\r", "\n"}});
+std::string AsciiText(absl::string_view bytes) {
+  return absl::StrReplaceAll(
+      bytes, {{absl::string_view("\0", 1), ""}, {"\xFE", ""}, {"\xFF", ""}, {kByteOrderMark, ""}});
 }
 
 absl::StatusOr<std::string> ReadSmallFile(absl::string_view kind, const std::string& path,

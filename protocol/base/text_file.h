@@ -1,4 +1,4 @@
-// Reads small hand-written files, whichever editor and operating system produced them.
+// Reads small hand-written files.
 //
 // Threading: any.
 #ifndef LOCKD_PROTOCOL_BASE_TEXT_FILE_H_
@@ -17,8 +17,14 @@ namespace lockd {
 [[nodiscard]] absl::StatusOr<std::string> ReadSmallFile(absl::string_view kind,
                                                         const std::string& path,
                                                         size_t mib_max = 1);
-// Converts UTF-8 or UTF-16 text to UTF-8 with "\n" line endings and no leading byte order mark.
-[[nodiscard]] std::string PlainText(absl::string_view bytes);
+
+// Rejects overlong forms, surrogates and code points above U+10FFFF, as the JSON writer does.
+[[nodiscard]] bool IsUtf8(absl::string_view text);
+// Returns the text of the file `path` with "\n" line endings and without a leading byte order mark.
+// If it is not UTF-8, the error names the first such line.
+[[nodiscard]] absl::StatusOr<std::string> Utf8Text(absl::string_view path, absl::string_view bytes);
+// Returns ASCII text that was saved as UTF-8 or UTF-16, without zero bytes and byte order marks.
+[[nodiscard]] std::string AsciiText(absl::string_view bytes);
 
 inline constexpr absl::string_view kByteOrderMark = "\xEF\xBB\xBF";
 

@@ -34,8 +34,12 @@ absl::StatusOr<std::string> ReadTokenFile(const std::string& path) {
   if (!found.ok()) return found;
   const absl::StatusOr<std::string> bytes = ReadSmallFile("token file", path);
   if (!bytes.ok()) return bytes.status();
-  std::string token = PlainText(*bytes);
+  std::string token = AsciiText(*bytes);
   absl::StripAsciiWhitespace(&token);
+  if (!IsUtf8(token)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the token in ", path, " is not ASCII text, saved as UTF-8 or UTF-16"));
+  }
   if (token.size() < kTokenBytesMin || token.size() > kTokenBytesMax) {
     return absl::InvalidArgumentError(absl::StrCat(
         "the token in ", path, " has ", token.size(), " bytes; allowed: ", kTokenBytesMin, "..",

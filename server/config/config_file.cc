@@ -18,29 +18,14 @@
 namespace lockd {
 namespace {
 
-constexpr absl::string_view kNoBreakSpace = "\xC2\xA0";
-
-struct QuotePair {
-  absl::string_view open;
-  absl::string_view close;
-};
-// Includes the curly quotes that word processors and web pages produce.
-constexpr QuotePair kQuotes[] = {{"\"", "\""}, {"'", "'"}, {"“", "”"}, {"”", "”"},
-                                 {"„", "“"},   {"‘", "’"}, {"’", "’"}};
-
 // ---- Lexical helpers
 
-// Strips whitespace, no-break spaces and byte order marks. A byte order mark can appear on any line
-// if the file was concatenated from several files.
 absl::string_view Trimmed(absl::string_view text) {
-  for (size_t before = text.size() + 1; text.size() < before;) {
-    before = text.size();
-    text = absl::StripAsciiWhitespace(text);
-    for (const absl::string_view space : {kByteOrderMark, kNoBreakSpace}) {
-      text = absl::StripSuffix(absl::StripPrefix(text, space), space);
-    }
-  }
-  return text;
+  return absl::StripAsciiWhitespace(text);
+}
+
+bool BeginsQuote(absl::string_view text) {
+  return absl::StartsWith(text, "\"") || absl::StartsWith(text, "'");
 }
 
 bool BeginsComment(char c) {
@@ -148,17 +133,18 @@ class ConfigReader {
     const absl::string_view written = Trimmed(rest_.substr(0, equals));
     FileSetting setting{
         .name = NameOf(written), .written = std::string(written), .value = {}, .place = Place()};
+    if (absl::Status status = CheckUnquoted(written); !status.ok()) return status;
     if (equals == absl::string_view::npos || setting.name.empty()) {
       // The line is not quoted, because the file may be a token file that was given by mistake.
       return Wrong(absl::StrCat("this line is not NAME = VALUE, such as ",
                                 is_environment_ ? "LOCKD_ENDPOINTS=node1:7420" : "node-id = 1"));
     }
     rest_.remove_prefix(equals + 1);
-    setting.is_quoted = QuoteAt(Trimmed(rest_)) != nullptr;
+    setting.is_quoted = BeginsQuote(Trimmed(rest_));
     comment_ = "";
     // The value of a job's variable may start with [ or #.
     const bool is_literal = is_environment_ && setting.name != "endpoints" && !setting.is_quoted;
-    absl::StatusOr<std::string> value = is_literal ? std::string(TakeBare(false)) : ReadValue();
+    absl::StatusOr<std::string> value = is_literal ? ReadBare(false) : ReadValue();
     if (!value.ok()) return value.status();
     NoteComment();
     setting.comment = std::string(comment_);
@@ -176,7 +162,7 @@ class ConfigReader {
   absl::StatusOr<std::string> ReadValue() {
     if (IsAtEnd()) return "";
     const bool is_bracketed = BeginsList(rest_);
-    if (!is_bracketed && QuoteAt(rest_) == nullptr) return std::string(TakeBare(false));
+    if (!is_bracketed && !BeginsQuote(rest_)) return ReadBare(false);
     if (is_bracketed) rest_.remove_prefix(1);
     return ReadList(is_bracketed);
   }
@@ -208,12 +194,31 @@ class ConfigReader {
             " is unexpected after the value; quote the whole value, or start a comment with #"));
       }
       absl::StatusOr<std::string> item =
-          QuoteAt(rest_) != nullptr ? TakeQuoted() : std::string(TakeBare(/*is_in_list=*/true));
+          BeginsQuote(rest_) ? TakeQuoted() : ReadBare(/*is_in_list=*/true);
       if (!item.ok()) return item.status();
       items.push_back(*std::move(item));
       is_separated = false;
     }
     return absl::StrJoin(items, ",");
+  }
+
+  // Taken literally, text that was pasted from a web page could name another directory or cluster.
+  [[nodiscard]] absl::Status CheckUnquoted(absl::string_view text) const {
+    constexpr absl::string_view kNoBreakSpace = "\xC2\xA0";
+    const auto begins = [text](absl::string_view sign) { return absl::StartsWith(text, sign); };
+    constexpr absl::string_view kSigns[] = {"“", "”", "„", "‘", "’", kNoBreakSpace, kByteOrderMark};
+    if (std::ranges::none_of(kSigns, begins) && !absl::EndsWith(text, kNoBreakSpace)) {
+      return absl::OkStatus();
+    }
+    return Wrong(
+        "this line has a curly quote, a no-break space or a byte order mark; type it again with "
+        "plain quotes and spaces");
+  }
+
+  absl::StatusOr<std::string> ReadBare(bool is_in_list) {
+    const absl::string_view value = TakeBare(is_in_list);
+    if (absl::Status status = CheckUnquoted(value); !status.ok()) return status;
+    return std::string(value);
   }
 
   // Consumes an unquoted value. The value ends at a comment that follows whitespace or, inside a
@@ -237,24 +242,17 @@ class ConfigReader {
 
   // Consumes a quoted string, in which \" stands for a quote.
   absl::StatusOr<std::string> TakeQuoted() {
-    const QuotePair& quotes = *QuoteAt(rest_);
-    rest_.remove_prefix(quotes.open.size());
-    size_t end = rest_.find(quotes.close);
+    const absl::string_view quote = rest_.substr(0, 1);
+    rest_.remove_prefix(1);
+    size_t end = rest_.find(quote);
     while (end != absl::string_view::npos && end > 0 && rest_[end - 1] == '\\') {
-      end = rest_.find(quotes.close, end + 1);
+      end = rest_.find(quote, end + 1);
     }
-    if (end == absl::string_view::npos) end = rest_.rfind(quotes.close);  // "a\"
+    if (end == absl::string_view::npos) end = rest_.rfind(quote);  // "a\"
     if (end == absl::string_view::npos) return Wrong("the value has no closing quote");
     const absl::string_view inside = rest_.substr(0, end);
-    rest_.remove_prefix(end + quotes.close.size());
-    return absl::StrReplaceAll(inside, {{absl::StrCat("\\", quotes.close), quotes.close}});
-  }
-
-  static const QuotePair* QuoteAt(absl::string_view text) {
-    const auto* const found =
-        std::find_if(std::begin(kQuotes), std::end(kQuotes),
-                     [text](const QuotePair& pair) { return absl::StartsWith(text, pair.open); });
-    return found == std::end(kQuotes) ? nullptr : found;
+    rest_.remove_prefix(end + 1);
+    return absl::StrReplaceAll(inside, {{absl::StrCat("\\", quote), quote}});
   }
 
   const absl::string_view path_;
@@ -269,11 +267,9 @@ class ConfigReader {
 absl::StatusOr<std::vector<FileSetting>> ParseSettings(absl::string_view path,
                                                        absl::string_view text,
                                                        bool is_environment) {
-  const std::string plain = PlainText(text);
-  if (absl::StrContains(plain, '\0')) {
-    return absl::InvalidArgumentError(absl::StrCat(path, ": is not a text file"));
-  }
-  return ConfigReader(path, plain, is_environment).Read();
+  const absl::StatusOr<std::string> plain = Utf8Text(path, text);
+  if (!plain.ok()) return plain.status();
+  return ConfigReader(path, *plain, is_environment).Read();
 }
 
 }  // namespace

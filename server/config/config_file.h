@@ -6,9 +6,8 @@
 //   cluster-name = "blue # team"      # Inside quotes, # does not start a comment.
 //   peers = ["1=a:1", "2=b:1"]        # A list is joined with commas, and may span lines.
 //
-// The parser is lenient. It accepts UTF-8 and UTF-16, any line ending, and the curly quotes and
-// no-break spaces of text pasted from a web page. `NODE_ID`, `--node-id` and `LOCKD_NODE_ID` all
-// mean `node-id`. The section headers [lockd] and [default] are ignored.
+// The parser is lenient. It accepts UTF-8 with any line ending. `NODE_ID`, `--node-id` and
+// `LOCKD_NODE_ID` all mean `node-id`. The section headers [lockd] and [default] are ignored.
 //
 // Threading: pure value (the Load functions read the file).
 #ifndef LOCKD_SERVER_CONFIG_CONFIG_FILE_H_

@@ -182,13 +182,14 @@ absl::StatusOr<Policy> ParsePolicy(absl::string_view path, absl::string_view byt
   const auto wrong = [path](absl::string_view what) {
     return absl::InvalidArgumentError(absl::StrCat(path, ":", what));
   };
-  const std::string text = PlainText(bytes);
-  if (CountKeyDots(text) > kDotsMax) {
+  const absl::StatusOr<std::string> text = Utf8Text(path, bytes);
+  if (!text.ok()) return text.status();
+  if (CountKeyDots(*text) > kDotsMax) {
     return wrong(absl::StrCat(" is not a valid policy: it has more than ", kDotsMax, " dots"));
   }
   toml::table file;
   try {
-    file = toml::parse(text);
+    file = toml::parse(*text);
   } catch (const toml::parse_error& error) {
     return wrong(
         absl::StrCat(error.source().begin.line, ": invalid TOML: ", EscapeName(error.what())));

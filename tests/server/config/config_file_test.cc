@@ -52,29 +52,33 @@ TEST(ConfigText, ReadsWhatEditorsSave) {
       "\xEF\xBB\xBF" + text,
       absl::StrReplaceAll(text, {{"\n", "\r\n"}}),
       absl::StrReplaceAll(text, {{"\n", "\r"}}),
-      "\xFF\xFE" + Utf16(text, false),
-      "\xFE\xFF" + Utf16(text, true),
-      Utf16(text, false),
-      Utf16(text, true),
       text.substr(0, text.size() - 1),
       text + "\x20\t\n\n",
       "[lockd]\n" + text,
       "[DEFAULT] # all\n" + text,
-      absl::StrReplaceAll(text, {{" = ", "\xC2\xA0=\xC2\xA0"}}),
   };
   for (const std::string& form : forms) EXPECT_EQ(Read(form), expected) << form;
 }
 
-TEST(ConfigText, DecodesTheWholeOfUtf16) {
-  // "n=" and letters that have two, three and four bytes in UTF-8.
-  const std::string text(
-      "\xFF\xFE"
-      "n\0=\0"
-      "\xE9\0"
-      "\xAC\x20"
-      "\x3D\xD8\x12\xDD",
-      14);
-  EXPECT_EQ(Read(text), "n=é€🔒");
+TEST(ConfigText, RefusesOtherEncodingsAndNamesTheLine) {
+  const std::string text = "node-id = 2\n";
+  for (const std::string& form : {"\xFF\xFE" + Utf16(text, false), "\xFE\xFF" + Utf16(text, true),
+                                  Utf16(text, false), Utf16(text, true)}) {
+    EXPECT_EQ(Read(form), "f:1: this line is not UTF-8 text; save the file as UTF-8");
+  }
+  EXPECT_THAT(Read(text + "data-dir = caf\xE9"), StartsWith("f:2: this line is not UTF-8"));
+  EXPECT_EQ(Read("n=é€🔒"), "n=é€🔒");
+}
+
+TEST(ConfigText, RefusesPastedSignsThatWouldChangeAValue) {
+  for (const char* const line :
+       {"data-dir = “/srv”", "data-dir = ‘/srv’", "data-dir = „/srv“", "peers = [”1=a:1”]",
+        "data-dir = /srv\xC2\xA0", "data-dir =\xC2\xA0/srv", "data-dir\xC2\xA0= /srv",
+        "\xC2\xA0# a comment", "\xEF\xBB\xBFnode-id = 1"}) {
+    EXPECT_THAT(Read(absl::StrCat("\n", line)), StartsWith("f:2: this line has a curly quote"))
+        << line;
+  }
+  EXPECT_EQ(Read("a = \"“x”\" # “\nb = bob’s"), "a=“x”|b=bob’s");
 }
 
 TEST(ConfigText, ReadsWhatPeopleType) {
@@ -98,7 +102,6 @@ TEST(ConfigText, ReadsWhatPeopleType) {
       // With quotes.
       {"cluster-name = \"blue # team\"", "cluster-name=blue # team"},
       {"cluster-name = ' a '", "cluster-name= a "},
-      {"cluster-name = “blue team”", "cluster-name=blue team"},
       {R"(cluster-name = "a \"b\"")", "cluster-name=a \"b\""},
       {R"(data-dir = 'a\')", R"(data-dir=a\)"},
       {"cluster-name = \"\"", "cluster-name="},
@@ -135,7 +138,7 @@ TEST(ConfigText, NamesFileLineAndCause) {
       {"cluster-name = \"a\" b", "f:1: ", "\"b\" is unexpected after the value"},
       {"peers = [\n1=a:1\n", "f:1: ", "no closing ]"},
       {"peers = [1=a:1] 2", "f:1: ", "\"2\" is unexpected after"},
-      {std::string("node-id = 1\nab\0c", 16), "f: ", "not a text file"},
+      {std::string("node-id = 1\nab\0c", 16), "f:2: ", "not UTF-8 text"},
   };
   for (const auto& row : rows) {
     EXPECT_THAT(Read(row.text), StartsWith(row.begin)) << row.text;

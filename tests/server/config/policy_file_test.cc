@@ -16,9 +16,11 @@ TEST(PolicyFile, IsReadAsEditorsSaveIt) {
       "# teams\r\n[[rule]]\r\nwho = 'a'\r\nmay = [\"lock\",]\r\nnames = [\"b/\"]";
   std::string utf16 = "\xFF\xFE";
   for (const char c : text) utf16 += {c, '\0'};
-  for (const std::string& saved : {text, "\xEF\xBB\xBF" + text, utf16}) {
+  for (const std::string& saved : {text, "\xEF\xBB\xBF" + text}) {
     EXPECT_EQ(ParsePolicy("p", saved).value_or(Policy{}), meant);
   }
+  EXPECT_EQ(ParsePolicy("p", utf16).status().message(),
+            "p:1: this line is not UTF-8 text; save the file as UTF-8");
 }
 
 TEST(PolicyFile, WhatIsPrintedReadsAsTheSame) {

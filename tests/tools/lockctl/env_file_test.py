@@ -15,13 +15,21 @@ class EnvFileTest(LockctlTest):
     def test_each_spelling_overrides_the_environment(self):
         dead = free_address(self)
         for text in ("LOCKD_ENDPOINTS=NODE", f"LOCKD_ENDPOINTS={dead}, NODE\n", "  LOCKD_ENDPOINTS = NODE \n",
-                     "export LOCKD_ENDPOINTS='NODE'\n", 'export\tLOCKD_ENDPOINTS="NODE" # production\n', "LOCKD_ENDPOINTS=“NODE”",
-                     "#!/bin/sh\r\n\r\nLOCKD_ENDPOINTS=NODE\r\nLOCKD_KEY= # none\r\n", "lockd_endpoints\xa0=\xa0NODE,",
+                     "export LOCKD_ENDPOINTS='NODE'\n", 'export\tLOCKD_ENDPOINTS="NODE" # production\n',
+                     "#!/bin/sh\r\n\r\nLOCKD_ENDPOINTS=NODE\r\nLOCKD_KEY= # none\r\n", "lockd_endpoints = NODE,",
                      '[lockd]\nendpoints = [\n"NODE",\n]', f"LOCKD_ENDPOINTS={dead}\nLOCKD_ENDPOINTS=NODE"):
-            for encoding in "utf-8", "utf-8-sig", "utf-16":
+            for encoding in "utf-8", "utf-8-sig":
                 with self.subTest(text, encoding=encoding):
                     self.save(text, encoding)
                     self.run_job(LOCKD_ENDPOINTS=dead).exits(0)
+
+    def test_another_encoding_or_a_pasted_sign_is_named(self):
+        for text, encoding, message in (("LOCKD_ENDPOINTS=NODE", "utf-16", "jobs.env:1: this line is not UTF-8"),
+                                        ("LOCKD_ENDPOINTS=NODE\nCITY=Köln", "latin-1", "jobs.env:2: this line is not UTF-8"),
+                                        ("LOCKD_ENDPOINTS=NODE\nCITY=“Köln”", "utf-8", "jobs.env:2: this line has a curly quote")):
+            with self.subTest(text, encoding=encoding):
+                self.save(text, encoding)
+                self.run_job().exits(2).expect(message)
 
     def test_a_slip_is_a_usage_error_that_quotes_no_value(self):
         for text, message in (("", "jobs.env names no endpoints"), ("LOKD_ENDPOINTS=NODE", "names no endpoints"),
