@@ -36,9 +36,6 @@ struct LogWrite {
   // not hold this very entry (it is shorter, or has another term there), all of the log is
   // forgotten and `entries` continue after the base. Takes effect before `entries`.
   std::optional<LogBase> base = {};
-  // Moves the log to format 3, unless it is there already. Older versions of lockd cannot open it
-  // afterwards, so this is set only once feature level 3 is committed.
-  bool needs_format_3 = false;
   // The disk lacks its reserve, so the log keeps only a few retired segments for reuse.
   bool is_disk_low = false;
 };

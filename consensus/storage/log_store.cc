@@ -18,9 +18,6 @@ namespace {
 // A log within these limits is copied into the first segment of format 3.
 constexpr uint64_t kShortLogEntries = 4096;
 constexpr size_t kShortLogBytes = 1024 * 1024;
-// The size of that segment if no spare is ready, as just after the first start. Filling a whole one
-// would delay the cluster's first request.
-constexpr uint64_t kFirstSegmentBytes = 1024 * 1024;
 
 absl::Status WriteFailed(absl::string_view what, const absl::Status& cause) {
   return MakeFailure(Failure::kWriteFailed, absl::StrCat(what, ": ", cause.message()));
@@ -230,13 +227,9 @@ void LogStore::Remember(const LogWrite& write, bool forgets_all, uint64_t offset
   }
 }
 
-bool LogStore::ChangesFormat(const LogWrite& write) const {
-  return write.needs_format_3 && format() == WalFormat::k2;
-}
-
 bool LogStore::BeginsSegment(const LogWrite& write) const {
-  const uint64_t end = position_.offset + BytesOnDisk(write, format());
-  return ChangesFormat(write) || end + LayoutOf(format()).seal_bytes() > segments_.back().bytes;
+  const uint64_t end = position_.offset + BytesOnDisk(write) + kWrittenLayout.seal_bytes();
+  return format() == WalFormat::k2 || end > segments_.back().bytes;
 }
 
 bool LogStore::is_switching() const {
@@ -244,7 +237,7 @@ bool LogStore::is_switching() const {
 }
 
 size_t LogStore::writes_in_flight_max() const {
-  return format() == WalFormat::k2 || is_switching() ? 1 : kWritesInFlightMax;
+  return is_switching() ? 1 : kWritesInFlightMax;
 }
 
 // A new head states where the previous segment ends, so all of that must be durable first.
@@ -257,7 +250,7 @@ std::unique_ptr<WriteJob> LogStore::Plan(const LogWrite& write) {
   if (!failed_.ok()) return std::make_unique<WriteJob>(file_system_, std::string());
   LOCKD_CHECK(CanPlan(write), "write ", write.id, " behind ", in_flight_.size(), " in flight");
   CheckContract(write);
-  return ChangesFormat(write) ? PlanChecked(WithShortLog(write)) : PlanChecked(write);
+  return format() == WalFormat::k2 ? PlanChecked(WithShortLog(write)) : PlanChecked(write);
 }
 
 // Returns `write` preceded by all entries that it keeps, if they are few and readable. The log then
@@ -307,19 +300,15 @@ std::unique_ptr<WriteJob> LogStore::TakeIdleJob() {
 
 // Moves the position to the next segment, and returns the job that begins it.
 std::unique_ptr<WriteJob> LogStore::PlanSwitch(const LogWrite& write) {
-  const WalFormat next_format = write.needs_format_3 ? WalFormat::k3 : format();
-  const WalLayout layout = LayoutOf(next_format);
   const uint64_t bytes_needed =
-      layout.first_batch_offset + BytesOnDisk(write, next_format) + layout.seal_bytes();
+      kWrittenLayout.first_batch_offset + BytesOnDisk(write) + kWrittenLayout.seal_bytes();
   WriteJob::Switch change;
   std::optional<SegmentFile> next = spares_.Take(bytes_needed);
   if (!next) {
     // The file thread is late, or the write is larger than a segment.
-    change.file_job = spares_.MakeNow(
-        bytes_needed, ChangesFormat(write) ? kFirstSegmentBytes : options_.segment_bytes);
+    change.file_job = spares_.MakeNow(bytes_needed);
     next = {.life = change.file_job->life, .bytes = change.file_job->segment_bytes};
   }
-  next->format = next_format;
   const SegmentHead head{.life = next->life,
                          .previous_life = position_.life,
                          .previous_end = position_.offset,
@@ -329,8 +318,7 @@ std::unique_ptr<WriteJob> LogStore::PlanSwitch(const LogWrite& write) {
                          .identity = identity_,
                          .hard_state = hard_state_,
                          .base = index_.base(),
-                         .last = index_.last(),
-                         .format = next_format};
+                         .last = index_.last()};
   change.head = EncodeHead(head);
   change.previous_path = PathOf(position_.life);
   change.seal_offset = position_.offset;

@@ -52,8 +52,8 @@ struct LogStoreOptions {
   std::string cluster_name;
   // A random number other than zero; becomes the directory's incarnation if the log is new.
   Incarnation incarnation_draw;
-  // Size of a segment file; a multiple of 512, at least 4,096. A new log fills two of them with
-  // zeros, the second one in the background.
+  // Size of a segment file; a multiple of 512, at least kSegmentBytesMin. A new log fills two of
+  // them with zeros, the second one in the background.
   uint64_t segment_bytes = 64 * 1024 * 1024;
   // How much of the newest entries RecoveredLog::tail holds (sum of Entry::size_bytes); all above
   // the recovered commit index are held whatever this says (see RecoveredLog::tail).
@@ -88,7 +88,8 @@ class LogStore {
   // Returns false if `write` must wait for writes in flight: there are too many, or it or one of
   // them begins a segment.
   [[nodiscard]] bool CanPlan(const LogWrite& write) const;
-  // Requires CanPlan. Does no I/O, except that the move to format 3 reads a short log.
+  // Requires CanPlan. Does no I/O, except that the first write after a stored log in format 2 may
+  // read that log, to copy it into format 3.
   std::unique_ptr<WriteJob> Plan(const LogWrite& write);
   // Takes back a job that has run. An error is final: no write is acknowledged afterwards, and
   // every later call returns it too.
@@ -142,7 +143,6 @@ class LogStore {
   absl::StatusOr<raft::RecoveredLog> Recovered();
 
   void CheckContract(const LogWrite& write) const;
-  [[nodiscard]] bool ChangesFormat(const LogWrite& write) const;
   [[nodiscard]] bool BeginsSegment(const LogWrite& write) const;
   [[nodiscard]] bool is_switching() const;
   LogWrite WithShortLog(const LogWrite& write);

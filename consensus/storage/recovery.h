@@ -35,13 +35,13 @@ struct SegmentFile {
 
   uint64_t life = 0;
   uint64_t bytes = 0;
-  WalFormat format = WalFormat::k2;  // only of a segment in use
+  WalFormat format = WalFormat::k3;  // only of a segment in use
 };
 
 // A copy of a head or batch that is not whole: damaged, or cut off by a crash.
 struct Mend {
   uint64_t life = 0;
-  WalFormat format = WalFormat::k2;
+  WalFormat format = WalFormat::k3;
   BrokenCopy copy;
 };
 

@@ -108,12 +108,12 @@ std::optional<SegmentFile> SpareSegments::Take(uint64_t bytes_needed) {
   return spare;
 }
 
-FileJob SpareSegments::MakeNow(uint64_t bytes_needed, uint64_t fill_bytes_max) {
+FileJob SpareSegments::MakeNow(uint64_t bytes_needed) {
   FileJob job{.kind = FileJob::Kind::kPrepare,
               .directory = directory_,
               .life = ++life_max_,
               .old_life = 0,
-              .segment_bytes = std::max(std::min(segment_bytes_, fill_bytes_max), bytes_needed),
+              .segment_bytes = std::max(segment_bytes_, bytes_needed),
               .done_bytes = 0,
               .in_background = false,
               .head = {}};

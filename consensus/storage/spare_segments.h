@@ -71,8 +71,8 @@ class SpareSegments {
   std::optional<SegmentFile> Take(uint64_t bytes_needed);
   // Returns a job that creates a segment with room for `bytes_needed`, for the caller to run
   // immediately. The job recycles a retired segment if one fits. Otherwise it fills a file of the
-  // normal size or `fill_bytes_max`, whichever is less, but at least `bytes_needed`.
-  FileJob MakeNow(uint64_t bytes_needed, uint64_t fill_bytes_max);
+  // normal size, but at least `bytes_needed`.
+  FileJob MakeNow(uint64_t bytes_needed);
   // Records that the log has started the segment `life`. Lives must increase along the log, so
   // spares with a lower life are retired. Such spares exist if MakeNow() has created a segment
   // after them.

@@ -5,8 +5,9 @@
 //   batch   := batch header, record, record, ..., padding to a multiple of 4 KiB
 //   record  := record header (32 bytes), payload
 //
-// This is format 3. Format 2 pads to 512 bytes, has no copy of the head, and allows only one write
-// in flight. All numbers are little-endian. One LogWrite is one batch, one write and one sync.
+// This is format 3. Stored logs can have format 2, which pads to 512 bytes, has no copy of the head,
+// and had only one write in flight. Such a segment is read, repaired and sealed, but not continued.
+// All numbers are little-endian. One LogWrite is one batch, one write and one sync.
 //
 // - The batch, not the record, has the checksum: after a crash a batch is there as a whole or not
 //   at all, whichever of its sectors reached the device (known bug S-04).
@@ -54,7 +55,6 @@ inline constexpr absl::string_view kWalMagic("lockdWAL", 8);
 
 // The alignment of batches in format 2.
 inline constexpr size_t kSectorBytes = 512;
-inline constexpr uint64_t kSegmentBytesMin = 4096;
 
 [[nodiscard]] constexpr uint64_t PadToSector(uint64_t bytes) {
   return (bytes + kSectorBytes - 1) / kSectorBytes * kSectorBytes;
@@ -137,15 +137,18 @@ struct WalLayout {
   return format == WalFormat::k2 ? WalLayout{kSectorBytes, kHeadBytes, 32}
                                  : WalLayout{kDiskBlockBytes, 2 * kDiskBlockBytes, 40};
 }
+inline constexpr WalLayout kWrittenLayout = LayoutOf(WalFormat::k3);
+inline constexpr uint64_t kSegmentBytesMin =
+    kWrittenLayout.first_batch_offset + kWrittenLayout.seal_bytes();
 
 // Returns an upper bound of the space that `write` takes in a segment.
-[[nodiscard]] inline uint64_t BytesOnDisk(const LogWrite& write, WalFormat format) {
+[[nodiscard]] inline uint64_t BytesOnDisk(const LogWrite& write) {
   uint64_t bytes = 0;
   if (write.base) bytes += kRecordHeaderBytes;
   if (write.cluster_id) bytes += kRecordHeaderBytes;
   if (write.hard_state) bytes += kRecordHeaderBytes;
   for (const raft::Entry& entry : write.entries) bytes += kRecordHeaderBytes + entry.payload.size();
-  return LayoutOf(format).BatchBytes(bytes);
+  return kWrittenLayout.BatchBytes(bytes);
 }
 
 // A segment's head, decoded.
@@ -160,7 +163,7 @@ struct SegmentHead {
   raft::HardState hard_state;
   LogBase base;
   LogBase last;  // index, term and time of the last entry before this segment
-  WalFormat format = WalFormat::k2;
+  WalFormat format = WalFormat::k3;
 
   friend bool operator==(const SegmentHead&, const SegmentHead&) = default;
 };
@@ -171,7 +174,7 @@ struct WalPosition {
   uint64_t offset = 0;
   uint64_t sequence = 0;
   uint32_t chain = 0;
-  WalFormat format = WalFormat::k2;
+  WalFormat format = WalFormat::k3;
 
   friend bool operator==(const WalPosition&, const WalPosition&) = default;
 };

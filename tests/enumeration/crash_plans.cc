@@ -75,11 +75,14 @@ std::vector<std::vector<bool>> NameChangesOf(size_t changes) {
 
 }  // namespace
 
-std::vector<MemFileSystem::CrashPlan> AllCrashPlans(const MemFileSystem& disk) {
+std::vector<MemFileSystem::CrashPlan> AllCrashPlans(const MemFileSystem& disk, size_t unit_bytes) {
+  const size_t unit = unit_bytes / MemFileSystem::kSectorBytes;
   std::vector<MemFileSystem::CrashPlan> plans;
   for (const std::vector<bool>& names : NameChangesOf(disk.pending_name_changes())) {
-    for (Fates& fates : FatesOf(disk.unsynced_sectors())) {
-      plans.push_back({.sectors = std::move(fates), .name_changes = names});
+    for (const Fates& fates : FatesOf((disk.unsynced_sectors() + unit - 1) / unit)) {
+      plans.push_back({.name_changes = names});
+      for (const Fate fate : fates)
+        plans.back().sectors.resize(plans.back().sectors.size() + unit, fate);
     }
   }
   return plans;

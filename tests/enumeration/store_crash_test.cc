@@ -2,7 +2,7 @@
 //
 //   step     ... | write batch | sync | write zeros | sync | rename | sync directory | ...
 //                ^             ^      ^             ^      ^        ^
-//                each gap: all subsets of un-synced sectors and names that AllCrashPlans knows
+//                each gap: all subsets of un-synced blocks and names that AllCrashPlans knows
 //
 // A gap is at once "after" the step before it and "before" the step after it; what a crash within a
 // step can leave is among what a crash behind it can leave, where sectors are lost or torn.
@@ -32,7 +32,7 @@ struct Knowledge {
   LogModel under_way;  // acknowledged and the write that got no answer yet
 };
 
-// The directed workload, and behind it writes of every size from one sector to more than a segment
+// The directed workload, and behind it writes of every size from one block to more than a segment
 // holds, at ever other places of their segments, with votes, cuts of a suffix, and bases.
 std::vector<LogWrite> Workload() {
   std::vector<LogWrite> writes = DirectedWorkload();
@@ -45,7 +45,7 @@ std::vector<LogWrite> Workload() {
     LogWrite write{.hard_state = MakeHardState(term, i / 7 % 4, model.last() - 2), .entries = {}};
     const uint64_t count = i % 3 + (i % 11 == 0);
     for (uint64_t j = 0; j < count; ++j) {
-      write.entries.push_back(MakeEntry(first + j, term, i * 337 % (i % 25 == 0 ? 2500 : 900)));
+      write.entries.push_back(MakeEntry(first + j, term, i * 2696 % (i % 25 == 0 ? 20'000 : 7200)));
     }
     if (i % 10 == 0) {
       const raft::Entry& entry = model.entries[model.entries.size() / 2];
@@ -83,7 +83,7 @@ class StoreCrash : public testing::Test {
   static void ForEachCrash(const MemFileSystem& disk,
                            const std::function<void(std::unique_ptr<MemFileSystem>)>& check) {
     check(disk.CrashClone(Unsynced::kKept, nullptr));  // of the process only
-    for (const MemFileSystem::CrashPlan& plan : AllCrashPlans(disk)) {
+    for (const MemFileSystem::CrashPlan& plan : AllCrashPlans(disk, kDiskBlockBytes)) {
       check(disk.CrashClone(plan));
     }
   }

@@ -1,5 +1,5 @@
-// Damage of every byte, every sector and every length of a log of 72 KiB in two segments, each
-// batch there twice:
+// Damage of every byte, every sector and every length of a stored log in format 2. It has 72 KiB in
+// two segments, and each batch twice:
 //
 //   wal-1  head | batch batch | batch batch | ... | seal seal | blank         in use, older
 //   wal-2  head | batch batch | ................. | last last | blank         in use, newest
@@ -57,7 +57,7 @@ class WalDamage : public LogTest {
   WalDamage() { options_.segment_bytes = kFileBytes; }
 
   void SetUp() override {
-    Open();
+    BeginFormat2(kFileBytes);
     SetState(1, 3, 0);
     Write({.hard_state = MakeHardState(1, 3, 0), .cluster_id = ClusterId(42)});
     uint64_t term = 1, index = 1;
@@ -81,7 +81,6 @@ class WalDamage : public LogTest {
     for (const SegmentFile& file : (*recovery)->in_use) segments_.push_back(Survey(file.life));
     ASSERT_GE(segments_[0].whole.size() + segments_[1].whole.size(), 64u * 1024);
     ASSERT_TRUE(segments_[0].batches.back().is_seal);
-    opened_ = OpenedLog();
   }
 
   uint64_t CountBytesUsed(const std::string& path) const {

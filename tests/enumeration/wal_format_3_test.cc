@@ -139,7 +139,7 @@ class Format3 : public LogTest {
 
   // Opens a log with one batch. Returns `depth` writes, at most four, that fit into its segment.
   std::vector<LogWrite> OpenForWindow(size_t depth) {
-    OpenInFormat3(/*batches=*/depth + 1);
+    OpenWithRoomFor(/*batches=*/depth + 1);
     Append(1, 2, 1);
     std::vector<LogWrite> writes = {
         {.entries = {MakeEntry(3, 1)}},
@@ -227,7 +227,7 @@ class Format3 : public LogTest {
                                           << lost << " " << static_cast<int>(damage));
         Disk disk = Copy(*written);
         for (const uint64_t copy : {0u, 1u})
-          disk->DamageBlock(Path(2), 4 + 2 * lost + copy, damage);
+          disk->DamageBlock(Path(1), 4 + 2 * lost + copy, damage);
         if (lost < acknowledged_before.back() || damage == BlockDamage::kUnreadable) {
           EXPECT_EQ(ExitStatusOf(LogStore::Open(disk.get(), options_).status()), 14);
         } else {
@@ -240,9 +240,10 @@ class Format3 : public LogTest {
   // Crashes at each step of `write` and of the file jobs that follow it.
   void CrashAtEachStep(const LogWrite& write, uint64_t blocks_max) {
     size_t acknowledged = 0;
+    const bool is_move = opened_.store->format() == WalFormat::k2;
     const auto crash = [&] {
       if (!HasFailure()) Check(Copy(disk_), {write}, acknowledged);
-      if (!write.needs_format_3) CheckEachDamage(disk_, {write}, acknowledged, false);
+      if (!is_move) CheckEachDamage(disk_, {write}, acknowledged, false);
       for (const auto& plan : BlockPlans(disk_, blocks_max)) {
         if (!HasFailure()) Check(disk_.CrashClone(plan), {write}, acknowledged);
       }
@@ -258,10 +259,11 @@ class Format3 : public LogTest {
 
   void EnumerateSwitches(uint64_t blocks_max) {
     options_.segment_bytes = 8 * kDiskBlockBytes;
+    BeginFormat2(options_.segment_bytes);
+    Append(1, 2, 1);
     Open();
     Prepare();
-    Append(1, 2, 1);
-    CrashAtEachStep({.entries = {MakeEntry(3, 1)}, .needs_format_3 = true}, blocks_max);
+    CrashAtEachStep({.entries = {MakeEntry(3, 1)}}, blocks_max);
     CrashAtEachStep({.entries = {MakeEntry(4, 1, 5000)}}, blocks_max);
     CrashAtEachStep({.entries = {MakeEntry(5, 1)}, .base = MakeBase(4, 1)}, blocks_max);
   }
@@ -269,7 +271,7 @@ class Format3 : public LogTest {
   // Leaves a sealed segment, the newest one and a spare, all in recycled files. Returns their
   // paths.
   std::vector<std::string> BuildLog() {
-    OpenInFormat3(/*batches=*/3);
+    OpenWithRoomFor(/*batches=*/3);
     for (uint64_t i = 1; i <= 13; ++i) {
       Append(i, i, 1 + i / 4, i % 5 == 2 ? 5000 : 20);
       if (i % 5 == 0) Write({.base = MakeBase(i, 1 + i / 4)});

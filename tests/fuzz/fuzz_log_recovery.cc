@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <iterator>
 #include <map>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -28,42 +29,37 @@
 #include "protocol/base/bytes.h"
 #include "protocol/base/check.h"
 #include "protocol/base/crc32c.h"
+#include "tests/support/format_2_log.h"
 #include "tests/support/mem_file_system.h"
 
 namespace lockd::storage {
 namespace {
 
 constexpr char kDirectory[] = "/wal";
-constexpr size_t kSegmentBytes = 8192;
+constexpr size_t kFormat2SegmentBytes = 8192;
+constexpr size_t kSegmentBytes = 14 * kDiskBlockBytes;  // within reach of a u16 offset
 
-constexpr size_t kFormat3SegmentBytes = 14 * kDiskBlockBytes;  // within reach of a u16 offset
-
-LogStoreOptions Options(WalFormat format) {
+LogStoreOptions Options(size_t segment_bytes = kSegmentBytes) {
   LogStoreOptions options;
   options.directory = kDirectory;
   options.node_id = NodeId(1);
   options.cluster_name = "fuzz";
   options.incarnation_draw = Incarnation(77);
-  options.segment_bytes = format == WalFormat::k2 ? kSegmentBytes : kFormat3SegmentBytes;
+  options.segment_bytes = segment_bytes;
   return options;
 }
 
 using Files = std::map<std::string, std::string>;
 
-// Two segments with hard state, entries, and a suffix that was cut and written anew.
+// Two segments with hard state, entries, and a suffix that was cut and written anew. A log in format
+// 3 continues one in format 2.
 Files ValidLog(WalFormat format) {
   MemFileSystem disk;
-  absl::StatusOr<OpenedLog> opened = LogStore::Open(&disk, Options(format));
-  LOCKD_CHECK(opened.ok(), opened.status().message());
-  LogStore& store = *opened->store;
-  uint64_t id = 0;
+  Format2Log stored(&disk, Options(kFormat2SegmentBytes));
+  std::unique_ptr<LogStore> store;
   const auto write = [&](uint64_t first, uint64_t last, uint64_t term) {
-    LogWrite job;
-    job.id = ++id;
-    job.needs_format_3 = format == WalFormat::k3 && first > 3;
-    raft::HardState state = store.hard_state();
-    state.term = raft::Term(term);
-    job.hard_state = state;
+    LogWrite job{.hard_state =
+                     raft::HardState{.term = raft::Term(term), .voted_for = {}, .commit = {}}};
     for (uint64_t index = first; index <= last; ++index) {
       raft::Entry entry;
       entry.index = raft::Index(index);
@@ -71,7 +67,9 @@ Files ValidLog(WalFormat format) {
       entry.payload = std::string(100 + index, static_cast<char>('a' + index % 26));
       job.entries.push_back(std::move(entry));
     }
-    LOCKD_CHECK(store.Write(job).ok());
+    if (format == WalFormat::k2 || first <= 3) return stored.Write(job);
+    if (store == nullptr) store = LogStore::Open(&disk, Options()).value().store;
+    LOCKD_CHECK(store->Write(job).ok());
   };
   for (uint64_t index = 1; index <= 10; ++index) write(index, index, 1);
   write(9, 12, 2);
@@ -179,7 +177,7 @@ void RunOne(absl::string_view input) {
   for (auto& [path, contents] : files) disk.SetContents(path, std::move(contents));
   std::string first;
   {
-    const absl::StatusOr<OpenedLog> opened = LogStore::Open(&disk, Options(format));
+    const absl::StatusOr<OpenedLog> opened = LogStore::Open(&disk, Options());
     if (!opened.ok()) {
       const Failure failure = FailureOf(opened.status());
       LOCKD_CHECK(failure == Failure::kDamaged || failure == Failure::kWrongOwner ||
@@ -189,7 +187,7 @@ void RunOne(absl::string_view input) {
     }
     first = Fingerprint(*opened);
   }
-  const absl::StatusOr<OpenedLog> again = LogStore::Open(&disk, Options(format));
+  const absl::StatusOr<OpenedLog> again = LogStore::Open(&disk, Options());
   LOCKD_CHECK(again.ok(), again.status().message());
   LOCKD_CHECK(Fingerprint(*again) == first);
 }

@@ -38,7 +38,7 @@ StorageOptions Options() {
   options.log.node_id = NodeId(1);
   options.log.cluster_name = "fuzz";
   options.log.incarnation_draw = Incarnation(77);
-  options.log.segment_bytes = 8192;
+  options.log.segment_bytes = 32 * 1024;
   options.snapshot_directory = kSnapshots;
   return options;
 }

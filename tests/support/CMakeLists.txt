@@ -1,4 +1,4 @@
-lockd_library(lockd_mem_file_system SOURCES mem_file_system.cc DEPS lockd_storage absl::btree)
+lockd_library(lockd_mem_file_system SOURCES format_2_log.cc mem_file_system.cc DEPS lockd_storage absl::btree)
 
 # The invariants of the Raft core, and its messages as text.
 lockd_library(lockd_raft_checks SOURCES raft/describe.cc raft/invariants.cc DEPS lockd_raft)

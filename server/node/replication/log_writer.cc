@@ -6,12 +6,6 @@
 #include "protocol/base/check.h"
 
 namespace lockd::node {
-namespace {
-
-// Below this level an upgrade can be undone, so the log must stay readable for older versions.
-constexpr uint32_t kLogFormat3Level = 3;
-
-}  // namespace
 
 void LogWriter::Start(raft::WriteRequest write) {
   storage::LogWrite job{.id = write.id,
@@ -19,14 +13,12 @@ void LogWriter::Start(raft::WriteRequest write) {
                         .entries = std::move(write.entries),
                         .cluster_id = {},
                         .base = write.base,
-                        .needs_format_3 = uses_format_3(),
                         .is_disk_low = disk_space_.is_low()};
   if (has_unsaved_cluster_id()) {
     saved_cluster_id_ = formation_.cluster_id();
     job.cluster_id = saved_cluster_id_;
   }
-  const uint64_t disk_bytes = storage::BytesOnDisk(
-      job, job.needs_format_3 ? storage::WalFormat::k3 : storage::WalFormat::k2);
+  const uint64_t disk_bytes = storage::BytesOnDisk(job);
   files_.log_disk_bytes += disk_bytes;
   files_.uncompacted_disk_bytes += disk_bytes;
   in_flight_.push_back({write.id, std::move(write.messages_once_durable),
@@ -34,12 +26,8 @@ void LogWriter::Start(raft::WriteRequest write) {
   context_.outbox.StartDisk(std::move(job));
 }
 
-bool LogWriter::uses_format_3() const {
-  return context_.database->feature_level() >= kLogFormat3Level;
-}
-
 LocalTime LogWriter::NextOverlap() const {
-  if (depth_.depth() == 1 || !uses_format_3()) return kNeverLocal;
+  if (depth_.depth() == 1) return kNeverLocal;
   // If a majority has been faster than this disk, more writes to it would speed nothing up.
   const raft::Raft& raft = *context_.raft;
   if (raft.commit_index() >= raft.log().written_index()) return kNeverLocal;

@@ -76,8 +76,6 @@ class LogWriter {
     LocalTime began;
   };
 
-  [[nodiscard]] bool uses_format_3() const;
-
   NodeContext& context_;
   const Formation& formation_;
   const DiskSpace& disk_space_;

@@ -26,15 +26,15 @@ inline std::vector<LogWrite> DirectedWorkload() {
   writes.push_back({.hard_state = MakeHardState(1, 2, 0)});
   append(1, 3, 1, 100);
   writes.push_back({.hard_state = MakeHardState(1, 2, 2),
-                    .entries = {MakeEntry(4, 1, 900)},
+                    .entries = {MakeEntry(4, 1, 7200)},
                     .cluster_id = ClusterId(42)});
-  append(5, 8, 1, 300);  // three sectors; rolls over
+  append(5, 8, 1, 2400);  // three blocks; rolls over
   append(9, 9, 1, 0);
   // A conflicting suffix, in the next term and with a vote.
   writes.push_back({.hard_state = MakeHardState(2, 3, 4),
                     .entries = {MakeEntry(6, 2, 40), MakeEntry(7, 2, 40)}});
   for (uint64_t i = 8; i <= 13; ++i) append(i, i, 2, 200);
-  append(14, 15, 2, 2500);  // larger than a segment
+  append(14, 15, 2, 20'000);  // larger than a segment
   append(16, 16, 2, 10);
   writes.push_back({.hard_state = MakeHardState(2, 3, 15), .base = MakeBase(14, 2)});
   for (uint64_t i = 17; i <= 30; ++i) append(i, i, 2, 300);  // into recycled files

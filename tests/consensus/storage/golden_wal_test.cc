@@ -1,4 +1,4 @@
-// Segments as each version of the log format wrote them: what a disk of an older lockd holds.
+// Segments as each version of the log format wrote them: what a stored data directory holds.
 #include "tests/consensus/storage/log_fixture.h"
 #include "tests/support/golden.h"
 
@@ -10,8 +10,7 @@ class GoldenWal : public LogTest {
   // Every kind of record that stands in a log that is in use: votes, entries, a suffix that is
   // replaced, the cluster's id, and a seal with the segment that it names.
   void WriteAll() {
-    Open();
-    Prepare();
+    BeginFormat2();
     SetState(1, 2, 0);
     Append(1, 3, 1);
     Append(3, 4, 2, 600);
@@ -19,14 +18,13 @@ class GoldenWal : public LogTest {
     Write({.hard_state = MakeHardState(2, 0, 4),
            .entries = {MakeEntry(5, 2, 0), MakeEntry(6, 2, 40)}});
     Append(7, 7, 2, 900);
-    opened_ = OpenedLog();
   }
   // Continues that log in format 3: the move, which repeats the entries, two writes in flight, and
   // a switch.
   void WriteFormat3() {
     options_.segment_bytes = 12 * kDiskBlockBytes;
     Open();
-    Write({.entries = {MakeEntry(8, 2)}, .needs_format_3 = true});
+    Write({.entries = {MakeEntry(8, 2)}});
     std::vector<std::unique_ptr<WriteJob>> jobs;
     for (const LogWrite& write :
          {LogWrite{.entries = {MakeEntry(9, 2, 5000)}}, LogWrite{.base = MakeBase(2, 1)}}) {
@@ -44,7 +42,7 @@ class GoldenWal : public LogTest {
   static std::string NameOf(uint64_t life) { return absl::StrCat("wal-v2-segment-", life, ".hex"); }
 };
 
-TEST_F(GoldenWal, ThePresentCodeWritesTheBytesOfItsVersion) {
+TEST_F(GoldenWal, TheTestsWriteFormat2AsItWasReleased) {
   WriteAll();
   for (const uint64_t life : {1u, 2u}) {
     EXPECT_EQ(testing::ToGoldenDump(testing::ReadGolden(NameOf(life), disk_.Contents(Path(life)))),
@@ -52,7 +50,7 @@ TEST_F(GoldenWal, ThePresentCodeWritesTheBytesOfItsVersion) {
   }
 }
 
-TEST_F(GoldenWal, ThePresentCodeReadsASegmentOfItsVersion) {
+TEST_F(GoldenWal, Format2IsReadAsItWasReleased) {
   WriteAll();
   for (const uint64_t life : {1u, 2u}) {
     disk_.SetContents(Path(life), testing::ReadGolden(NameOf(life), ""));

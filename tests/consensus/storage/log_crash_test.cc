@@ -97,11 +97,11 @@ TEST(LogCrash, APowerCutAtAnyStepLosesNothingAcknowledged) {
   CutPowerAtEachStep(writes, 7);
 }
 
-// Ten entries of 1,000 bytes: two in each segment.
+// Ten entries of 10,000 bytes: two in each segment.
 std::vector<LogWrite> WorkloadOverFiveSegments() {
   std::vector<LogWrite> writes;
   writes.push_back({.hard_state = MakeHardState(1, 2, 0)});
-  for (uint64_t i = 1; i <= 10; ++i) writes.push_back({.entries = {MakeEntry(i, 1, 1000)}});
+  for (uint64_t i = 1; i <= 10; ++i) writes.push_back({.entries = {MakeEntry(i, 1, 10'000)}});
   return writes;
 }
 
@@ -109,8 +109,8 @@ std::vector<LogWrite> WorkloadOverFiveSegments() {
 // could leave a hole between the front and the back of the log.
 TEST(LogCrash, ACutAcrossSegmentsHappensWholeOrNotAtAll) {
   std::vector<LogWrite> writes = WorkloadOverFiveSegments();
-  writes.push_back({.hard_state = MakeHardState(2, 0, 2), .entries = {MakeEntry(3, 2, 1000)}});
-  writes.push_back({.entries = {MakeEntry(4, 2, 1000), MakeEntry(5, 2, 1000)}});
+  writes.push_back({.hard_state = MakeHardState(2, 0, 2), .entries = {MakeEntry(3, 2, 10'000)}});
+  writes.push_back({.entries = {MakeEntry(4, 2, 10'000), MakeEntry(5, 2, 10'000)}});
   CutPowerAtEachStep(writes, 11);
 }
 
@@ -120,7 +120,7 @@ TEST(LogCrash, ASnapshotOverADivergentLogReplacesItWholeOrNotAtAll) {
   for (const uint64_t index : {5u, 15u}) {
     std::vector<LogWrite> writes = WorkloadOverFiveSegments();
     writes.push_back({.hard_state = MakeHardState(3, 0, index), .base = MakeBase(index, 3)});
-    writes.push_back({.entries = {MakeEntry(index + 1, 3, 1000)}});
+    writes.push_back({.entries = {MakeEntry(index + 1, 3, 10'000)}});
     CutPowerAtEachStep(writes, index);
   }
 }
@@ -148,9 +148,9 @@ TEST(LogCrash, AWriteWhosePagesReachTheDeviceInAnyOrderIsThereWholeOrNotAtAll) {
   const std::string new_bytes = disk->Contents(path);
 
   constexpr size_t kSecondBytes =
-      kBatchHeaderBytes + 3 * kRecordHeaderBytes + 2 * 6000;  // without padding
-  const size_t first_copy = old_bytes.find_last_not_of('\0') / kSectorBytes * kSectorBytes + 512;
-  const size_t second_copy = first_copy + PadToSector(kSecondBytes);
+      kWrittenLayout.batch_header_bytes + 3 * kRecordHeaderBytes + 2 * 6000;  // without padding
+  const size_t first_copy = kWrittenLayout.Pad(old_bytes.find_last_not_of('\0'));
+  const size_t second_copy = first_copy + kWrittenLayout.Pad(kSecondBytes);
   const auto is_whole = [&](const std::string& bytes, size_t copy) {
     return bytes.compare(copy, kSecondBytes, new_bytes, copy, kSecondBytes) == 0;
   };
@@ -255,7 +255,7 @@ TEST(LogCrash, RandomWorkloadsSurviveRandomCrashes) {
         }
         const uint64_t count = random.Below(4);
         for (uint64_t i = 0; i < count; ++i) {
-          const size_t bytes = random.Below(700);
+          const size_t bytes = random.Below(5600);
           write.entries.push_back((first + i) % 4 == 0 ? MakeConfiguration(first + i, term, bytes)
                                                        : MakeEntry(first + i, term, bytes));
         }

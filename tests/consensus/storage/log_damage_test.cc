@@ -21,7 +21,7 @@ class LogDamageTest : public LogTest {
  protected:
   // Three segments in use and one prepared; the last batch holds entries 14 and 15.
   void BuildLog() {
-    Open();
+    BeginFormat2();
     SetState(1, 3, 0);
     for (uint64_t i = 1; i <= 10; ++i) {
       Append(i, i, 1, i == 7 ? 600 : 20);
@@ -40,11 +40,11 @@ class LogDamageTest : public LogTest {
     ASSERT_EQ((*recovery)->spare.size(), 1u);
     newest_ = Path((*recovery)->end.life);
     end_ = (*recovery)->end.offset;
-    last_batch_length_ = kBatchHeaderBytes + 2 * (kRecordHeaderBytes + 300);
+    last_batch_length_ =
+        LayoutOf(WalFormat::k2).batch_header_bytes + 2 * (kRecordHeaderBytes + 300);
     last_batch_ = end_ - 2 * PadToSector(last_batch_length_);
     for (const SegmentFile& file : (*recovery)->in_use) in_use_.push_back(Path(file.life));
     for (const SegmentFile& file : (*recovery)->spare) spare_.push_back(Path(file.life));
-    opened_ = OpenedLog();
   }
 
   enum class Outcome { kExact, kRefused, kLostLastBatch };
@@ -75,7 +75,7 @@ TEST_F(LogDamageTest, AFlippedByteCostsNothingButInAHead) {
   BuildLog();
   for (const std::string& path : in_use_) {
     const std::string whole = disk_.Contents(path);
-    for (uint64_t offset = 0; offset < options_.segment_bytes; ++offset) {
+    for (uint64_t offset = 0; offset < kSmallFormat2Bytes; ++offset) {
       disk_.FlipByte(path, offset, static_cast<uint8_t>(1u << (offset % 8)));
       const Outcome expected = offset < kHeadBytes ? Outcome::kRefused : Outcome::kExact;
       ASSERT_EQ(OpenDamaged(), expected) << path << " " << offset;
@@ -91,7 +91,7 @@ TEST_F(LogDamageTest, NoByteFlippedTwiceGoesUnnoticedButInTheLastBatch) {
   const uint64_t padded = PadToSector(last_batch_length_);
   for (const std::string& path : in_use_) {
     const std::string whole = disk_.Contents(path);
-    for (uint64_t offset = kHeadBytes; offset + padded < options_.segment_bytes; ++offset) {
+    for (uint64_t offset = kHeadBytes; offset + padded < kSmallFormat2Bytes; ++offset) {
       for (const uint64_t distance : {kSectorBytes, padded}) {
         const auto mask = static_cast<uint8_t>(1u << (offset % 8));
         disk_.FlipByte(path, offset, mask);
@@ -132,13 +132,12 @@ TEST_F(LogDamageTest, ABrokenCopyIsWrittenAnewOnceAndToldOf) {
 // Two faults in a row: a crash cuts off a write in both its copies, and then what was acknowledged
 // last is damaged. The write that was cut off did not overwrite the copy of the one before it.
 TEST_F(LogDamageTest, DamageToTheLastBatchBeforeATornWriteIsMendedToo) {
-  Open();
-  SetState(1, 3, 0);  // at 512
-  Append(1, 1, 1);    // at 1,536
   for (const uint64_t offset : {1536u + 9, 2048u + 9}) {
-    Open();
-    ASSERT_TRUE(TryWrite({.entries = {MakeEntry(2, 1)}}).ok());  // at 2,560
-    opened_ = OpenedLog();
+    model_ = LogModel();
+    BeginFormat2();
+    SetState(1, 3, 0);                                 // at 512
+    Append(1, 1, 1);                                   // at 1,536
+    format_2_->Write({.entries = {MakeEntry(2, 1)}});  // at 2,560
     disk_.FlipByte(Path(1), 2560 + 60, 0x04);  // as if the crash had come before it was synced
     disk_.FlipByte(Path(1), 3072 + 60, 0x04);
     disk_.FlipByte(Path(1), offset, 0x04);
@@ -149,7 +148,7 @@ TEST_F(LogDamageTest, DamageToTheLastBatchBeforeATornWriteIsMendedToo) {
 
 TEST_F(LogDamageTest, AFlippedByteInAPreparedSegmentDoesNotMatter) {
   BuildLog();
-  for (uint64_t offset = 0; offset < options_.segment_bytes; offset += 7) {
+  for (uint64_t offset = 0; offset < kSmallFormat2Bytes; offset += 7) {
     disk_.FlipByte(spare_.front(), offset, 0x10);
     ASSERT_EQ(OpenDamaged(), Outcome::kExact) << offset;
     disk_.FlipByte(spare_.front(), offset, 0x10);
@@ -161,7 +160,7 @@ TEST_F(LogDamageTest, AZeroedSectorCostsNothingButInAHead) {
   BuildLog();
   for (const std::string& path : in_use_) {
     const std::string whole = disk_.Contents(path);
-    for (uint64_t offset = 0; offset < options_.segment_bytes; ++offset) {
+    for (uint64_t offset = 0; offset < kSmallFormat2Bytes; ++offset) {
       std::string damaged = whole;
       const uint64_t end = (offset / kSectorBytes + 1) * kSectorBytes;
       std::fill(damaged.begin() + static_cast<long>(offset),
@@ -179,7 +178,7 @@ TEST_F(LogDamageTest, ATruncatedSegmentIsRefusedWhateverIsLeftOfIt) {
   BuildLog();
   for (const std::string& path : in_use_) {
     const std::string whole = disk_.Contents(path);
-    for (uint64_t size = 0; size < options_.segment_bytes; ++size) {
+    for (uint64_t size = 0; size < kSmallFormat2Bytes; ++size) {
       disk_.Truncate(path, size);
       ASSERT_EQ(OpenDamaged(), Outcome::kRefused) << path << " " << size;
       disk_.SetContents(path, whole);
@@ -269,8 +268,8 @@ TEST_F(LogDamageTest, TheDecisionTable) {
       {"head of the middle", flip(1, 100), 14, "wal-000000000002"},
       {"head of the newest", flip(2, 100), 14, "wal-000000000003"},
       {"first batch", flip_both(0, 512 + 40), 14, "at offset 512"},
-      {"last batch of an older segment", flip_both(1, kSmallSegmentBytes - kSealBytes - 1024 + 3),
-       14, "wal-000000000002"},
+      {"last batch of an older segment", flip_both(1, kSmallFormat2Bytes - 2 * 1024 + 3), 14,
+       "wal-000000000002"},
       {"a batch of the newest that is not the last", flip_both(2, 512 + 50), 14, "at offset 512"},
       // Refused: a file of another place or time.
       {"middle is a copy of the oldest", copy(oldest, middle), 14, "wal-000000000002"},
@@ -332,7 +331,7 @@ TEST_F(LogDamageTest, ASegmentOfAnotherLogIsRefusedAndNothingIsThrownAway) {
 // A batch of this very life whose checksum is right, but in the place of a later one: without the
 // chain, term and vote would go back.
 TEST_F(LogDamageTest, AnOldBatchInThePlaceOfALaterOneIsRefused) {
-  Open();
+  BeginFormat2();
   for (uint64_t term = 1; term <= 3; ++term) SetState(term, 1, 0);
   std::string bytes = disk_.Contents(Path(1));
   bytes.replace(512 + 2 * 1024, 1024, bytes, 512, 1024);
@@ -424,7 +423,7 @@ TEST_F(LogDamageTest, AReadErrorDuringRecoveryIsRefused) {
 
 TEST_F(LogDamageTest, DamageToAnOlderSegmentCountsOnlyIfTheLogNeedsIt) {
   using Damage = MemFileSystem::BlockDamage;
-  OpenInFormat3(3);
+  OpenWithRoomFor(3);
   for (uint64_t i = 1; i <= 20; ++i) {
     Append(i, i, 1);
     Prepare();

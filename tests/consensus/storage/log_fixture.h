@@ -9,23 +9,25 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "consensus/storage/failure.h"
 #include "consensus/storage/log_store.h"
 #include "consensus/storage/wal_format.h"
+#include "tests/support/format_2_log.h"
 #include "tests/support/mem_file_system.h"
 
 namespace lockd::storage {
 
 inline constexpr char kWal[] = "/data/wal";
 
-// In format 2, in which a new log starts.
-inline constexpr uint64_t kBatchHeaderBytes = LayoutOf(WalFormat::k2).batch_header_bytes;
-inline constexpr uint64_t kSealBytes = LayoutOf(WalFormat::k2).seal_bytes();
-// Room for a head, six batches of one sector with their copies, and a seal.
-inline constexpr uint64_t kSmallSegmentBytes = kHeadBytes + 6 * 2 * kSectorBytes + kSealBytes;
+// The space of a small batch with its copy. A head and a seal take as much.
+inline constexpr uint64_t kSmallBatchBytes = 2 * kDiskBlockBytes;
+// Room for a head, six small batches, and a seal.
+inline constexpr uint64_t kSmallSegmentBytes = 8 * kSmallBatchBytes;
+inline constexpr uint64_t kSmallFormat2Bytes = kHeadBytes + 7 * (2 * kSectorBytes);
 
 inline LogStoreOptions SmallOptions() {
   return {.directory = kWal,
@@ -148,7 +150,14 @@ class LogTest : public testing::Test {
   }
 
   // -- verbs --
+  // Until the log is opened, Write and Prepare make a stored log in format 2.
+  void BeginFormat2(uint64_t segment_bytes = kSmallFormat2Bytes) {
+    LogStoreOptions options = options_;
+    options.segment_bytes = segment_bytes;
+    format_2_.emplace(&disk_, options);
+  }
   absl::Status TryOpen() {
+    format_2_.reset();
     opened_ = OpenedLog();
     absl::StatusOr<OpenedLog> opened = LogStore::Open(&disk_, options_);
     if (!opened.ok()) return opened.status();
@@ -161,8 +170,12 @@ class LogTest : public testing::Test {
   }
   absl::Status TryWrite(const LogWrite& write) { return opened_.store->Write(write); }
   void Write(const LogWrite& write) {
-    absl::Status status = TryWrite(write);
-    ASSERT_TRUE(status.ok()) << status;
+    if (format_2_) {
+      format_2_->Write(write);
+    } else {
+      absl::Status status = TryWrite(write);
+      ASSERT_TRUE(status.ok()) << status;
+    }
     model_.Apply(write);
   }
   void SetState(uint64_t term, uint64_t voted_for, uint64_t commit) {
@@ -179,18 +192,16 @@ class LogTest : public testing::Test {
     }
     Write(write);
   }
-  // Opens a new log and moves it to format 3, with room for `batches` small writes in each segment.
-  void OpenInFormat3(uint64_t batches) {
-    options_.segment_bytes = (batches + 2) * 2 * kDiskBlockBytes;
+  // Opens a new log with room for `batches` small writes in each segment.
+  void OpenWithRoomFor(uint64_t batches) {
+    options_.segment_bytes = (batches + 2) * kSmallBatchBytes;
     Open();
-    Prepare();
-    Write({.needs_format_3 = true});
     Prepare();
   }
   [[nodiscard]] Recovery Inspect() {
     return RecoverLog(&disk_, kWal, RecoveryMode::kReadOnly).value().value();
   }
-  void Prepare() { RunFileJobs(&disk_, opened_.store.get()); }
+  void Prepare() { format_2_ ? format_2_->Prepare() : RunFileJobs(&disk_, opened_.store.get()); }
   void CutPower(MemFileSystem::Unsynced unsynced = MemFileSystem::Unsynced::kLost) {
     opened_ = OpenedLog();
     disk_.Crash(unsynced, &random_);
@@ -206,6 +217,7 @@ class LogTest : public testing::Test {
   MemFileSystem disk_;
   Random random_{1};
   LogStoreOptions options_ = SmallOptions();
+  std::optional<Format2Log> format_2_;
   OpenedLog opened_;
   LogModel model_;
 };

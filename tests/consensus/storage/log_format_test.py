@@ -1,4 +1,4 @@
-"""Checks which log format a restored or a new member writes, and that it restarts from that log."""
+"""Checks that a restored or a new member writes log format 3, and restarts from that log."""
 import contextlib
 import json
 import shutil
@@ -8,11 +8,9 @@ import unittest
 from nodes import BIN, TIMEOUT, Cluster, eventually, free_address
 
 
-class Level3Test(unittest.TestCase):
-    level = 3  # also the number of the format
-
+class NewLogTest(unittest.TestCase):
     def setUp(self):
-        self.cluster = Cluster(self, 1, "--segment-bytes=1MiB", f"--feature-level-max={self.level}")
+        self.cluster = Cluster(self, 1, "--segment-bytes=1MiB")
         self.cluster.ask("settings", "set", "locks_max=4711")
 
     def await_metric(self, node, name, minimum):
@@ -31,11 +29,10 @@ class Level3Test(unittest.TestCase):
         return index
 
     def check_format_and_restart(self, node, *flags):
-        self.write(node)
-        durable = self.write(node)  # The format changes with the first write after the node has applied the level.
+        durable = self.write(node)
         self.cluster.nodes[node].kill()
         self.cluster.nodes[node].wait()
-        self.assertEqual(self.cluster.newest_segment(node).read_bytes()[12], self.level)
+        self.assertEqual(self.cluster.newest_segment(node).read_bytes()[12], 3)
 
         # Without a majority, the entries can only come from the node's own log.
         for other in set(self.cluster.nodes) - {node}:
@@ -48,7 +45,7 @@ class Level3Test(unittest.TestCase):
         self.write(node)
         self.assertIn("4711", self.cluster.ask("settings", "get"))
         self.cluster.stop(node)
-        self.assertEqual(self.cluster.newest_segment(node).read_bytes()[12], self.level)
+        self.assertEqual(self.cluster.newest_segment(node).read_bytes()[12], 3)
 
     def join(self, node_id, *more_flags):
         """Starts the second machine as a new member, and waits until it votes. Returns its flags."""
@@ -87,10 +84,6 @@ class Level3Test(unittest.TestCase):
         flags = self.join(3, "--rejoin")
         self.assertEqual(len(list(self.cluster.folder.glob("1.old-*"))), 1)
         self.check_format_and_restart(1, *flags)
-
-
-class Level2Test(Level3Test):
-    level = 2
 
 
 class LostLogTest(unittest.TestCase):

@@ -13,6 +13,7 @@ namespace {
 TEST_F(LogTest, ANewDirectoryHoldsAnEmptyLogAndTheDrawnIncarnation) {
   Open();
   EXPECT_TRUE(opened_.created);
+  EXPECT_EQ(opened_.store->format(), WalFormat::k3);
   EXPECT_EQ(opened_.identity.incarnation, options_.incarnation_draw);
   EXPECT_EQ(opened_.log.last_index, raft::Index(0));
   EXPECT_TRUE(opened_.log.tail.empty());
@@ -130,7 +131,7 @@ TEST_F(LogTest, EverySegmentIsThereAfterThePowerCutThatFollowsItsFirstWrite) {
     Open();
     for (uint64_t i = 1; i <= 20; ++i) {
       if (is_prepared) Prepare();
-      Append(i, i, 1, 1000);
+      Append(i, i, 1, 5000);
       CutPower();
       ReopenAndExpectAll();
       if (HasFailure()) return;
@@ -388,7 +389,7 @@ TEST_F(LogTest, ASmallCommitWritesAtMostNineKiBInTheLongRun) {
     SCOPED_TRACE(segments);
     options_.directory = absl::StrCat("/data/", segments);
     model_ = LogModel();
-    OpenInFormat3(kCommitsPerSegment);
+    OpenWithRoomFor(kCommitsPerSegment);
     const uint64_t interval = segments * kCommitsPerSegment + 7;
     uint64_t before = 0;
     for (uint64_t i = 1; i <= 14 * interval; ++i) {
@@ -449,7 +450,7 @@ TEST_F(LogTest, ASegmentIsRecycledOnceTheBaseCoversItsLastEntryAndNotBefore) {
 TEST_F(LogTest, BytesOnDiskAreThoseOfTheFiles) {
   Open();
   for (uint64_t i = 1; i <= 100; ++i) {
-    Append(i, i, 1, i % 20 == 0 ? 5'000 : 300);
+    Append(i, i, 1, i % 20 == 0 ? 40'000 : 300);
     if (i % 7 == 0) Write({.base = MakeBase(i - 3, 1)});
     Prepare();
     uint64_t bytes = 0;
@@ -516,7 +517,7 @@ TEST_F(LogTest, ASealThatAFailedSyncLeftInTheCacheIsWrittenAgain) {
   ReopenAndExpectAll();
   Append(8, 8, 1);
   CutPower(MemFileSystem::Unsynced::kLost);
-  disk_.FlipByte(Path(2), 20, 0x40);
+  for (const uint64_t copy : {0u, 1u}) disk_.FlipByte(Path(2), copy * kDiskBlockBytes + 20, 0x40);
   EXPECT_EQ(FailureOf(TryOpen()), Failure::kDamaged);
 }
 
@@ -543,9 +544,9 @@ TEST_F(LogTest, AReadThatFindsOtherBytesSaysDamaged) {
   Open();
   for (uint64_t i = 1; i <= 20; ++i) Append(i, i, 1);
   const LogRead all{.first = raft::Index(1), .last = raft::Index(20), .bytes_max = 1000};
-  disk_.FlipByte(Path(1), 512 + 70, 0x40);
+  disk_.FlipByte(Path(1), 2 * kDiskBlockBytes + 70, 0x40);
   EXPECT_TRUE(opened_.store->Read(all).ok()) << "the other copy of that batch is whole";
-  disk_.FlipByte(Path(1), 1024 + 90, 0x40);
+  disk_.FlipByte(Path(1), 3 * kDiskBlockBytes + 90, 0x40);
   EXPECT_EQ(ExitStatusOf(opened_.store->Read(all).status()), 14);
 }
 

@@ -1,4 +1,4 @@
-// Several writes in flight, and the move to format 3 that allows them.
+// Several writes in flight, and the move of a stored log to format 3, which allows them.
 #include <memory>
 #include <optional>
 #include <utility>
@@ -27,9 +27,9 @@ class LogWindowTest : public LogTest {
       ids.push_back(done->id);
     return ids;
   }
-  // Damages both copies of a small batch of the first segment in format 3.
+  // Damages both copies of a small batch of the first segment.
   void DamageBatch(uint64_t number, BlockDamage damage) {
-    for (const uint64_t copy : {0u, 1u}) disk_.DamageBlock(Path(2), 2 * number + copy, damage);
+    for (const uint64_t copy : {0u, 1u}) disk_.DamageBlock(Path(1), 2 * number + copy, damage);
   }
 
   absl::Status status_;
@@ -37,20 +37,20 @@ class LogWindowTest : public LogTest {
 
 using Ids = std::vector<uint64_t>;
 
-TEST_F(LogWindowTest, Format2AllowsOneWriteAndFormat3Eight) {
+TEST_F(LogWindowTest, TheMoveIsAloneInFlightAndThenEightWritesAre) {
   options_.segment_bytes = 32 * kDiskBlockBytes;
+  BeginFormat2();
   Open();
   std::unique_ptr<WriteJob> first = Plan(1);
   EXPECT_FALSE(store().CanPlan(WriteOf(2)));
   EXPECT_EQ(Finish(std::move(first)), Ids{1});
-  Write({.needs_format_3 = true});
   std::vector<std::unique_ptr<WriteJob>> jobs;
   while (store().CanPlan(WriteOf(jobs.size() + 2))) jobs.push_back(Plan(jobs.size() + 2));
   EXPECT_EQ(jobs.size(), kWritesInFlightMax);
 }
 
 TEST_F(LogWindowTest, OnlyTheCompletePrefixIsAcknowledgedOrRead) {
-  OpenInFormat3(6);
+  OpenWithRoomFor(6);
   auto first = Plan(1), second = Plan(2), empty = store().Plan({.id = 77}), third = Plan(3);
   EXPECT_EQ(Finish(std::move(third)), Ids{});
   EXPECT_EQ(Finish(std::move(empty)), Ids{});
@@ -62,7 +62,7 @@ TEST_F(LogWindowTest, OnlyTheCompletePrefixIsAcknowledgedOrRead) {
 }
 
 TEST_F(LogWindowTest, ASegmentSwitchIsAloneInFlight) {
-  OpenInFormat3(2);
+  OpenWithRoomFor(2);
   auto first = Plan(1), second = Plan(2);
   Finish(std::move(first));
   EXPECT_FALSE(store().CanPlan(WriteOf(3)));
@@ -75,7 +75,7 @@ TEST_F(LogWindowTest, ASegmentSwitchIsAloneInFlight) {
 
 // The second job's sync fails to write the first job's blocks, and marks them clean.
 TEST_F(LogWindowTest, AnErrorThatAnotherSyncMetFirstIsNotLost) {
-  OpenInFormat3(6);
+  OpenWithRoomFor(6);
   auto first = Plan(1), second = Plan(2);
   first->Start();
   disk_.FailNextSync();
@@ -85,7 +85,7 @@ TEST_F(LogWindowTest, AnErrorThatAnotherSyncMetFirstIsNotLost) {
 }
 
 TEST_F(LogWindowTest, AnErrorFailsAllWritesInFlight) {
-  OpenInFormat3(6);
+  OpenWithRoomFor(6);
   auto first = Plan(1), second = Plan(2);
   disk_.FailNextWrite();
   Finish(std::move(second));
@@ -97,7 +97,7 @@ TEST_F(LogWindowTest, AnErrorFailsAllWritesInFlight) {
 }
 
 TEST_F(LogWindowTest, ASegmentIsKeptUntilTheBaseThatCoversItIsAcknowledged) {
-  OpenInFormat3(3);
+  OpenWithRoomFor(3);
   for (uint64_t i = 1; i <= 4; ++i) Write(WriteOf(i));
   Prepare();
   auto first = Plan(5), base = store().Plan({.id = 6, .base = MakeBase(4, 1)});
@@ -109,7 +109,7 @@ TEST_F(LogWindowTest, ASegmentIsKeptUntilTheBaseThatCoversItIsAcknowledged) {
 }
 
 TEST_F(LogWindowTest, AGapInTheWindowIsATornWrite) {
-  OpenInFormat3(6);
+  OpenWithRoomFor(6);
   auto first = Plan(1), second = Plan(2);
   Finish(std::move(second));
   CutPower();
@@ -124,7 +124,7 @@ TEST_F(LogWindowTest, AGapInTheWindowIsATornWrite) {
 }
 
 TEST_F(LogWindowTest, AGapBeforeTheWindowIsDamage) {
-  OpenInFormat3(6);
+  OpenWithRoomFor(6);
   auto first = Plan(1), second = Plan(2);
   Finish(std::move(first));
   Finish(Plan(3));
@@ -137,40 +137,40 @@ TEST_F(LogWindowTest, AGapBeforeTheWindowIsDamage) {
 }
 
 TEST_F(LogWindowTest, TwoUnreadableBlocksAreNotTakenForTheEnd) {
-  OpenInFormat3(6);
+  OpenWithRoomFor(6);
   Write(WriteOf(1));
   DamageBatch(1, BlockDamage::kUnreadable);
   EXPECT_EQ(ExitStatusOf(TryOpen()), 14);
 }
 
 TEST_F(LogWindowTest, ARunningNodeReadsAroundAnUnreadableBlock) {
-  OpenInFormat3(6);
+  OpenWithRoomFor(6);
   Append(1, 3, 1, 3000);
-  disk_.DamageBlock(Path(2), 3, BlockDamage::kUnreadable);
+  disk_.DamageBlock(Path(1), 3, BlockDamage::kUnreadable);
   EXPECT_EQ(
       store().Read({.first = raft::Index(1), .last = raft::Index(3), .bytes_max = 99'999}).value(),
       model_.entries);
 }
 
 TEST_F(LogWindowTest, ARepairWritesOnlyTheBrokenBlock) {
-  OpenInFormat3(6);
+  OpenWithRoomFor(6);
   Append(1, 3, 1, 3000);
-  const std::string whole = disk_.Contents(Path(2));
-  disk_.DamageBlock(Path(2), 3, BlockDamage::kGarbled);
+  const std::string whole = disk_.Contents(Path(1));
+  disk_.DamageBlock(Path(1), 3, BlockDamage::kGarbled);
   const uint64_t before = disk_.counters().bytes_written;
   ReopenAndExpectAll();
   EXPECT_EQ(disk_.counters().bytes_written - before, kDiskBlockBytes);
   CutPower();
-  EXPECT_TRUE(disk_.Contents(Path(2)) == whole);
+  EXPECT_TRUE(disk_.Contents(Path(1)) == whole);
 }
 
 TEST_F(LogWindowTest, TheMoveTakesAShortLogAlong) {
-  options_.segment_bytes = 16 * kDiskBlockBytes;
-  Open();
+  BeginFormat2(16 * kDiskBlockBytes);
   Append(1, 5, 1);
   Write({.hard_state = MakeHardState(1, 0, 2), .base = MakeBase(2, 1)});
   Write({.entries = {MakeConfiguration(4, 1)}});
-  Write({.entries = {MakeEntry(5, 1, 7)}, .needs_format_3 = true});
+  Open();
+  Write({.entries = {MakeEntry(5, 1, 7)}});
   Prepare();
   EXPECT_FALSE(disk_.Exists(Path(1)));
   ReopenAndExpectAll();
@@ -178,12 +178,12 @@ TEST_F(LogWindowTest, TheMoveTakesAShortLogAlong) {
 }
 
 TEST_F(LogWindowTest, DamageInFormat2IsHarmlessOnceTheMoveHasTakenTheLogAlong) {
-  options_.segment_bytes = 16 * kDiskBlockBytes;
-  Open();
+  BeginFormat2(16 * kDiskBlockBytes);
   Prepare();
   Write({.hard_state = MakeHardState(1, 0, 0), .entries = {MakeConfiguration(1, 1)}});
   for (uint64_t i = 2; i <= 8; ++i) Append(i, i, 1);
-  Write({.entries = {MakeEntry(9, 1)}, .needs_format_3 = true});
+  Open();
+  Write({.entries = {MakeEntry(9, 1)}});
   CutPower();
   disk_.DamageBlock(Path(1), 1, BlockDamage::kZeroed);
   ASSERT_NO_FATAL_FAILURE(ReopenAndExpectAll());
@@ -195,11 +195,11 @@ TEST_F(LogWindowTest, DamageInFormat2IsHarmlessOnceTheMoveHasTakenTheLogAlong) {
 }
 
 TEST_F(LogWindowTest, DamageInFormat2IsRefusedWhileTheLogNeedsTheSegment) {
-  options_.segment_bytes = 1024 * kDiskBlockBytes;
-  Open();
+  BeginFormat2(1024 * kDiskBlockBytes);
   for (uint64_t i = 1; i <= 8; ++i) Append(i, i, 1);
   Append(9, 11, 1, 400'000);
-  Write({.entries = {MakeEntry(12, 1)}, .needs_format_3 = true});
+  Open();
+  Write({.entries = {MakeEntry(12, 1)}});
   CutPower();
   disk_.DamageBlock(Path(1), 1, BlockDamage::kZeroed);
   const absl::Status status = TryOpen();
@@ -208,10 +208,10 @@ TEST_F(LogWindowTest, DamageInFormat2IsRefusedWhileTheLogNeedsTheSegment) {
 }
 
 TEST_F(LogWindowTest, ALongLogIsReadFromBothFormats) {
-  options_.segment_bytes = 1024 * kDiskBlockBytes;
-  Open();
+  BeginFormat2(1024 * kDiskBlockBytes);
   Append(1, 3, 1, 400'000);
-  Write({.entries = {MakeEntry(4, 1)}, .needs_format_3 = true});
+  Open();
+  Write({.entries = {MakeEntry(4, 1)}});
   Append(5, 5, 1);
   Prepare();
   ReopenAndExpectAll();

@@ -129,7 +129,7 @@ TEST_F(PosixTest, AFileIsRestrictedToWhatAnotherAllows) {
 TEST_F(PosixTest, AccessOfOthersToADataDirectoryIsARisk) {
   for (const char* folder : {"wal", "snapshots"}) {
     ASSERT_TRUE(file_system_.CreateDirectory(At(folder)).ok());
-    ASSERT_EQ(::chmod(At(folder).c_str(), 0750), 0) << "as older versions made them";
+    ASSERT_EQ(::chmod(At(folder).c_str(), 0750), 0) << "as stored directories can be";
   }
   EXPECT_THAT(AccessRisks(directory_), ::testing::IsEmpty());
   EXPECT_THAT(AccessRisks(At("none")), ::testing::IsEmpty());

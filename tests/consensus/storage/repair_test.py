@@ -1,25 +1,14 @@
-"""Checks that a real node loses nothing if one block of its write-ahead log is damaged, and when it changes the format.
-
-If LOCKD_RELEASED_BIN names a folder with lockd 0.2.0, that program must open the log until feature level 3.
-"""
-import os
-
-RELEASED = os.environ.get("LOCKD_RELEASED_BIN")  # Importing `nodes` removes the variable.
-
+"""Checks that a real node loses nothing if one block of its write-ahead log is damaged, and that the log stays bounded."""
 import contextlib
 import json
+import os
 import unittest
-from pathlib import Path
 
 import lockd
 from nodes import TIMEOUT, Cluster, eventually
 
 BLOCK = 4096
 SMALL = "--segment-bytes=1MiB"
-
-
-def log_format(cluster):
-    return cluster.newest_segment(0).read_bytes()[12]
 
 
 def zero(segment, block):
@@ -56,27 +45,6 @@ class RepairTest(unittest.TestCase):
             lines = [line for line in cluster.log(0).splitlines() if "repaired" in line]
             self.assertEqual([json.loads(line)["level"] for line in lines], ["warning"] * (block + 1))
             self.assertIn(f"{segment.name} at offset {block * BLOCK}; it was damaged on the disk", lines[-1])
-
-    def test_the_format_changes_only_at_feature_level_3(self):
-        cluster = Cluster(self, 1, SMALL, "--feature-level-max=2")
-        cluster.ask("settings", "set", "locks_max=4711")
-        cluster.stop(0)
-        self.assertEqual(log_format(cluster), 2)
-        if RELEASED:
-            cluster.start(0, programs=Path(RELEASED))
-            self.assertIn("4711", cluster.ask("settings", "get"))
-            cluster.stop(0)
-        cluster.start(0, "--feature-level-max=3")
-        cluster.ask("raise-feature-level")
-        cluster.ask("lock", "a", "--", "true")
-        cluster.stop(0)
-        self.assertEqual(log_format(cluster), 3)
-        if RELEASED:
-            cluster.start(0, programs=Path(RELEASED))
-            self.assertEqual(cluster.nodes[0].wait(TIMEOUT), 12)
-            self.assertIn("log format version 3", cluster.log(0))
-        cluster.start(0, "--feature-level-max=3")
-        self.assertIn("4711", cluster.ask("settings", "get"))
 
     def test_small_writes_do_not_let_the_log_outgrow_its_bound(self):
         cluster = Cluster(self, 1, "--segment-bytes=128KiB", "--snapshot-log-bytes=512KiB")

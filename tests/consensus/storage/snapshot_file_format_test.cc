@@ -175,7 +175,7 @@ TEST_F(SnapshotFormatTest, AnotherVersionIsToldApartFromDamage) {
   EXPECT_EQ(Find().state, State::kUnknownVersion);
 }
 
-// -- files as each version of the format wrote them: what a disk of an older lockd holds --
+// -- files as each version of the format wrote them: what a stored data directory holds --
 
 class GoldenSnapshot : public SnapshotFormatTest {
  protected:

@@ -10,7 +10,7 @@ namespace lockd::storage {
 namespace {
 
 TEST_F(LogTest, TheExampleInTheReadmeIsWhatIsWritten) {
-  OpenInFormat3(/*batches=*/6);
+  OpenWithRoomFor(/*batches=*/6);
   Write({.hard_state = MakeHardState(3, 2, 0),
          .entries = {{.term = raft::Term(3),
                       .index = raft::Index(1),
@@ -22,7 +22,7 @@ TEST_F(LogTest, TheExampleInTheReadmeIsWhatIsWritten) {
                       .kind = raft::EntryKind::kCommand,
                       .time = ClusterTime(1500),
                       .payload = "resource1"}}});
-  const std::string segment = disk_.Contents(Path(2));
+  const std::string segment = disk_.Contents(Path(1));
   EXPECT_EQ(lockd::testing::HexDump(segment.substr(0, 4096), 4),
             ExampleInReadme("<!-- example: head -->"));
   EXPECT_EQ(lockd::testing::HexDump(segment.substr(8192, 4096), 4),

@@ -69,8 +69,7 @@ class DiskJobs : public LoopTest {
                      .index = raft::Index(index),
                      .kind = raft::EntryKind::kCommand,
                      .time = {},
-                     .payload = "a command"}},
-        .needs_format_3 = uses_format_3_});
+                     .payload = "a command"}}});
   }
   // All entries up to `last`.
   void Read(uint64_t last) {
@@ -83,7 +82,6 @@ class DiskJobs : public LoopTest {
 
   TestDisk disk_{&io_};
   Events happened_;
-  bool uses_format_3_ = false;
   bool log_thread_has_ended_ = false;
   std::unique_ptr<StorageExecutor> executor_;
 
@@ -128,7 +126,6 @@ TEST_F(DiskJobs, OfTheLogEndWithTheFirstFailure) {
 class OverlappingWrites : public DiskJobs {
  protected:
   void SetUp() override {
-    uses_format_3_ = true;
     Write(1);
     ASSERT_TRUE(RunUntilHappened(1));
     disk_.Hold(log_file());
@@ -136,7 +133,7 @@ class OverlappingWrites : public DiskJobs {
     ASSERT_TRUE(RunUntil([this] { return disk_.is_holding(); }));
     disk_.HoldNoMore();
   }
-  static std::string log_file() { return storage::SegmentName(2); }
+  static std::string log_file() { return storage::SegmentName(1); }
   [[nodiscard]] auto log_syncs() const { return std::ranges::count(disk_.syncs(), log_file()); }
 };
 
