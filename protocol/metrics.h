@@ -151,8 +151,7 @@ class MetricValues {
   std::array<uint64_t, kMetricCount> values_{};
 };
 
-// Some metrics are older than the table: they have a field of their own in a StatusReply, where
-// released clients look for them.
+// Some metrics also have a field of their own in a StatusReply, where clients look for them.
 template <typename Status>
 struct MetricField {
   MetricId id;

@@ -28,8 +28,7 @@ inline constexpr uint64_t kClientFeatureSimple = 1;
 inline constexpr uint64_t kClientFeatureMarks = 2;
 // It knows ERROR_CODE_PERMISSION_DENIED.
 inline constexpr uint64_t kClientFeatureDenials = 4;
-// This hello parks the connection, until an ordinary one follows (docs/reference/protocol.md,
-// "Standby").
+// This hello parks the connection, until an ordinary one follows. Only clients of 0.8.0 send it.
 inline constexpr uint64_t kClientFeatureStandby = 8;
 // A follower forwards the requests of this client to the leader, and returns replies and pushes.
 inline constexpr uint64_t kClientFeatureRelay = 16;
@@ -40,13 +39,11 @@ inline constexpr int64_t kLeaderPollMs = 500;
 // apart from the others, and sends it another hello whenever there is a new leader.
 inline constexpr uint64_t kClientFeatureSpare = 64;
 
-// Bits of PeerHello.features: what a node understands beyond its version.
-inline constexpr uint64_t kPeerFeatureDigests = 1;  // digest-report, digest-verdict
+// Bits of PeerHello.features.
 inline constexpr uint64_t kPeerFeatureOnlyTls = 2;  // it refuses plain connections
-inline constexpr uint64_t kPeerFeatureProbes = 4;   // probe
-inline constexpr uint64_t kPeerFeatureRelays = 8;   // its peer port accepts relays
-// It accepts snapshot chunks while it writes earlier ones.
-inline constexpr uint64_t kPeerFeatureSnapshotWindow = 16;
+// Digests, probes, relays at the peer port, and several snapshot chunks in flight. Nodes of 0.8.0
+// use each only with a peer that sends its bit.
+inline constexpr uint64_t kPeerFeaturesOfEveryNode = 1 | 4 | 8 | 16;
 
 // A request and its reply have the same opcode; a reply carries kFlagReply. Numbers never change
 // meaning and are never re-used.

@@ -24,7 +24,6 @@ void FillPolicy(const Policy& policy, auto* wire) {
     added.set_sessions(quota.limits.sessions);
     added.set_locks(quota.limits.locks);
     added.set_waiters(quota.limits.waiters);
-    // Older nodes refuse a request that has one of these fields.
     const QuotaLimits& limits = quota.limits;
     if (limits.connections != kNoQuota) added.set_connections(limits.connections);
     if (limits.requests_per_s != kNoQuota) added.set_requests_per_s(limits.requests_per_s);

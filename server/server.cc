@@ -415,12 +415,10 @@ absl::Status Server::ListenForApi(const DescriptorBudget& descriptors) {
     return node.is_serving() ? SIZE_MAX : share / std::max<size_t>(node.peers().size(), 1);
   };
   options.cluster_id = [this] { return runner_->cluster_id(); };
+  options.is_level_too_low = [this] { return runner_->is_level_too_low(); };
   options.cluster_info = [this] {
-    const node::Node& node = runner_->node();
-    return api::ClusterInfo{.id = node.database().cluster_id(),
-                            .is_in_event_ids = node.database().feature_level() >= 4,
-                            .open_index = node.database().open_index(),
-                            .has_absent_waiters = node.database().feature_level() >= 6};
+    const state::LockDatabase& database = runner_->node().database();
+    return api::ClusterInfo{.id = database.cluster_id(), .open_index = database.open_index()};
   };
   api_port_ = std::make_unique<api::ApiPort>(io_, std::move(options));
   return api_port_->Listen(*config_.api_listen);

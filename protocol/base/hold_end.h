@@ -1,8 +1,7 @@
 // HoldEnd: the reason why a hold ended.
 //
-// From feature level 2, a grant reports how the last exclusive hold of its lock ended. After any
-// reason except kReleased, the previous holder may have left the resource in the middle of a
-// change.
+// A grant reports how the last exclusive hold of its lock ended. After any reason except kReleased,
+// the previous holder may have left the resource in the middle of a change.
 //
 // Clients, servers and tools all use the table kHoldEnds. To add a reason, append an enumerator, a
 // row, and a value of HoldEnd in lock.proto.

@@ -14,9 +14,6 @@
 // client that needs the whole table then locks only the table, and waits for the row holders whose
 // intents conflict with its mode. WithParents (lock_tree.h) derives the intents from the names.
 //
-// Every mode except kExclusive needs a cluster at feature level 2. A cluster at a lower level
-// refuses the request, and the acquire ends with kInvalid.
-//
 // Clients, servers and tools all use the table kLockModes. To add a mode, append an enumerator, a
 // row, and a value of LockMode in lock.proto.
 //

@@ -54,7 +54,6 @@ struct QuotaLimits {
   uint64_t sessions = kNoQuota;
   uint64_t locks = kNoQuota;
   uint64_t waiters = kNoQuota;
-  // These need feature level 3.
   uint64_t connections = kNoQuota;
   uint64_t requests_per_s = kNoQuota;
   uint64_t value_bytes = kNoQuota;  // of all its holds and waiting requests
@@ -112,7 +111,7 @@ struct Policy {
 // Returns an upper bound of the policy's encoded size on the wire, in the log and in a snapshot.
 [[nodiscard]] size_t SizeOf(const Policy& policy);
 
-// Return true if a limit is set that needs feature level 3.
+// Return true if one of the last three limits is set. A policy in one piece cannot store them.
 [[nodiscard]] bool HasLevel3Limits(const QuotaLimits& limits);
 [[nodiscard]] bool HasLevel3Limits(const Policy& policy);
 

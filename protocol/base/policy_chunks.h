@@ -1,7 +1,7 @@
 // Splits a policy into chunks that each fit into a frame, a log command and a snapshot record.
 //
 // A chunk is a Policy with some of the rules, quotas and tokens. Appending the chunks in order
-// gives the whole policy. A policy of feature level 2 needs no chunks, and travels as one piece.
+// gives the whole policy. A small policy can also travel and be stored in one piece.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_BASE_POLICY_CHUNKS_H_
@@ -15,7 +15,7 @@
 
 namespace lockd {
 
-// The limit of a chunk, and of a whole policy at feature level 2, as measured by SizeOf.
+// The limit of a chunk, and of a policy in one piece, as measured by SizeOf.
 inline constexpr size_t kPolicyChunkBytesMax = 32 * 1'024;
 inline constexpr size_t kPolicyChunksMax = 1'024;
 // SizeOf(Policy) is kEmptyPolicyBytes plus the sizes of its tables.
@@ -24,7 +24,7 @@ inline constexpr size_t kEmptyPolicyBytes = 40;
 [[nodiscard]] size_t SizeOf(const Policy::Quota& quota);
 [[nodiscard]] size_t SizeOf(const Policy::Token& token);
 
-// Returns true if a cluster at feature level 2, and a client of that time, can represent `policy`.
+// Returns true if `policy` can be stored in one piece, which is the format of feature level 2.
 [[nodiscard]] bool FitsLevel2(const Policy& policy);
 // `policy` must be valid.
 [[nodiscard]] std::vector<Policy> SplitPolicy(const Policy& policy);

@@ -109,6 +109,7 @@
   MARK(kHandedOverForSlowDisk, "handed_over_for_slow_disk")                        \
   MARK(kProposedAheadOfOwnDisk, "proposed_ahead_of_own_disk")                      \
   MARK(kFeatureLevelRaised, "feature_level_raised")                                \
+  MARK(kStoredLevelRaised, "stored_level_raised")                                  \
   MARK(kDialledNodeNeverAnswers, "dialled_node_never_answers")                     \
   MARK(kDialledAgainAtNews, "dialled_again_at_news")                               \
   MARK(kSnapshotTaken, "snapshot_taken")                                           \

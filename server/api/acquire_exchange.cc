@@ -210,7 +210,7 @@ void AcquireExchange::OnError(Opcode opcode, const pb::Error& error) {
       (IsTemporary(error) || (has_met_failover_ && code == pb::ERROR_CODE_RESOURCE_EXHAUSTED))) {
     return Retry(Opcode::kOpenSession, OpenRequest());
   }
-  // Callers look for the member's name, which the message of an older leader lacks.
+  // Callers look for the member's name, and then retry without it.
   if (opcode == Opcode::kOpenSession && code == pb::ERROR_CODE_INVALID_ARGUMENT && !has_acquired_ &&
       request_.confirm_within_ms != 0) {
     return Finish(InvalidResponse(
@@ -358,8 +358,7 @@ pb::PingRequest AcquireExchange::PingRequest() const {
 pb::KeepAliveRequest AcquireExchange::KeepAliveRequest() {
   pb::KeepAliveRequest request;
   request.set_session_id(lease_.session_id);
-  request.set_is_polling(poll_until_ != kNeverLocal && !ending_ &&
-                         link().cluster.has_absent_waiters);
+  request.set_is_polling(poll_until_ != kNeverLocal && !ending_);
   return request;
 }
 

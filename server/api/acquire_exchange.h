@@ -5,8 +5,8 @@
 //              │        ▼                        └─► hang-up, or 503 in an outage: withdraw
 //           attach ◄── ping ──► a retry has the session: 503
 //
-// From feature level 5 on, the first open of a short lease carries the acquire. If that is granted
-// or refused at once, the request ends there. If the open gets no reply, the next one outdates it.
+// The first open of a short lease carries the acquire. If that is granted or refused at once, the
+// request ends there. If the open gets no reply, the next one outdates it.
 //
 // Requests with the same secret share a session, and all send their acquire with sequence 1. The
 // cluster therefore executes it once, and gives each of them the same result. But every open or

@@ -64,6 +64,14 @@ std::optional<http::Response> CheckCluster(const http::Request& request, Cluster
                                                     ") than the header Lockd-Cluster names"));
 }
 
+// The leader could refuse the release of a lease. Renewals and reads work at any level.
+std::optional<http::Response> CheckLevel(const RouteInfo& route) {
+  if (route.name != "acquire" && route.name != "release") return std::nullopt;
+  return ErrorResponse(503, "unavailable",
+                       "the cluster's feature level is too low for this node; use another node, "
+                       "and run `lockctl raise-feature-level`");
+}
+
 http::Headers WithCluster(http::Headers headers, ClusterId own) {
   if (!own.is_zero()) headers.emplace_back("Lockd-Cluster", absl::StrCat(own));
   return headers;
@@ -169,6 +177,7 @@ asio::awaitable<bool> ApiConnection::ServeRequest() {
   is_busy_ = true;
   if (parser.refusal()) refusal = ErrorResponse(*parser.refusal());
   if (!refusal) refusal = CheckCluster(request, options_.cluster_id());
+  if (!refusal && options_.is_level_too_low()) refusal = CheckLevel(route_);
   if (!refusal) refusal = CheckArrival(request, route_);
   std::optional<http::Response> response = std::move(refusal);
   if (response) {

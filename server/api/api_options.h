@@ -30,6 +30,7 @@ struct ApiOptions {
   // Returns how many connections to the leader the port may use. Called on the event loop.
   std::function<size_t()> relays_max{};
   std::function<ClusterId()> cluster_id = [] { return ClusterId(); };  // called on the API thread
+  std::function<bool()> is_level_too_low = [] { return false; };       // likewise
   std::function<ClusterInfo()> cluster_info{};  // also called on the event loop
   http::AllowedHosts hosts{};
   http::CurrentTls tls_context{};

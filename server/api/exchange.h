@@ -39,13 +39,8 @@ inline constexpr uint64_t kLinkFeatures =
 inline constexpr int64_t kCallTimeoutMs = 5'000;
 
 struct ClusterInfo {
-  ClusterId id{};  // zero until the node has applied the cluster's first command
-  // False while the feature level admits nodes of version 0.3.0, which refuse such an event id.
-  bool is_in_event_ids = false;
-  // As in ServerHello. If it is not zero, the cluster also supports a close by nonce.
-  uint64_t open_index = 0;
-  // From feature level 6 on. An older leader would refuse a keep-alive with `is_polling`.
-  bool has_absent_waiters = false;
+  ClusterId id{};           // zero until the node has applied the cluster's first command
+  uint64_t open_index = 0;  // as in ServerHello
 };
 
 // What the successive exchanges on one link share.

@@ -38,7 +38,7 @@ std::string DeriveNonce(absl::string_view principal, const LeaseRequest& request
   for (const pb::Claim& claim : acquire.also()) claims.push_back(TextOfClaim(claim));
   std::sort(claims.begin(), claims.end());  // Their order means nothing.
   for (const std::string& claim : claims) text += claim;
-  // A request without these options keeps the nonce of version 0.3.0.
+  // Without these options the text is shorter, because stored leases have such nonces.
   if (request.confirm_within_ms != 0 || acquire.at_least_ms() != 0 || acquire.max_hold_ms() != 0) {
     absl::StrAppend(&text, ";", request.confirm_within_ms, ",", acquire.at_least_ms(), ",",
                     acquire.max_hold_ms());

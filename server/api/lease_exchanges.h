@@ -4,7 +4,6 @@
 #ifndef LOCKD_SERVER_API_LEASE_EXCHANGES_H_
 #define LOCKD_SERVER_API_LEASE_EXCHANGES_H_
 
-#include <optional>
 #include <utility>
 
 #include "server/api/exchange.h"
@@ -27,8 +26,7 @@ class RenewExchange final : public Exchange {
 };
 
 // Closes the session, which frees its locks in the same step. A session that outlived its hold
-// would still give the old grant to a retry of the acquire. Below feature level 5, the close needs
-// an attach first.
+// would still give the old grant to a retry of the acquire.
 class ReleaseExchange final : public Exchange {
  public:
   ReleaseExchange(LinkState* link, HandleRequest request)
@@ -38,19 +36,14 @@ class ReleaseExchange final : public Exchange {
   void Begin() override;
   void OnReply(Opcode opcode, absl::string_view payload) override;
   void OnError(Opcode opcode, const pb::Error& error) override;
-  void OnClosedByNonce(const pb::Stamp& stamp, bool was_lost);
-  void FinishClosed();
+  void OnClosed(const pb::Stamp& stamp, bool was_lost);
 
   const LeaseHandle handle_;
   const bool is_unused_;
-  bool closes_by_nonce_ = false;
   bool may_have_closed_ = false;  // the outcome of a close is unknown
-  // As of the first attach. The work ended before it, so later events do not change the result.
-  std::optional<LeaseState> state_;
 };
 
-// Releases a lease that its caller has counted as lost: the session expires now. Below feature level
-// 6, it is left to expire.
+// Releases a lease that its caller has counted as lost: the session expires now.
 class AbandonExchange final : public Exchange {
  public:
   AbandonExchange(LinkState* link, HandleRequest request)
@@ -59,7 +52,6 @@ class AbandonExchange final : public Exchange {
  private:
   void Begin() override;
   void OnReply(Opcode opcode, absl::string_view payload) override;
-  void OnError(Opcode opcode, const pb::Error& error) override;
 
   const LeaseHandle handle_;
 };

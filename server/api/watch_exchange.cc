@@ -136,8 +136,7 @@ void WatchExchange::SendEvents(const pb::WatchReply& reply) {
 
 void WatchExchange::SendBlock(const std::string& data) {
   // The first block repeats the caller's id, and must not hide that it is from another cluster.
-  const ClusterInfo& cluster = link().cluster;
-  if (position_.cluster == 0 && cluster.is_in_event_ids) position_.cluster = cluster.id.value();
+  if (position_.cluster == 0) position_.cluster = link().cluster.id.value();
   std::string block = absl::StrCat("id: ", FormatEventId(position_), "\n");
   if (!data.empty()) {
     absl::StrAppend(&block, "data: ", data, "\n");

@@ -143,7 +143,7 @@ class CertificatesRun {
     return absl::OkStatus();
   }
 
-  // Also records the certificates in the directory, because version 0.2.0 kept no record.
+  // Also records the certificates in the directory, because a stored one may lack the record.
   absl::Status ReadRecord() {
     if (is_new_authority_) return absl::OkStatus();
     if (folder_.Has(kRecordFile)) {
@@ -266,7 +266,7 @@ class CertificatesRun {
   [[nodiscard]] CertificateRequest RequestFor(const std::string& name) const {
     if (name != "node") return {.common_name = name};
     std::vector<std::string> hosts = options_.hosts;
-    for (const std::string& host : options_.hosts) {  // Clients before 0.7.0 keep a final dot.
+    for (const std::string& host : options_.hosts) {  // Clients verify it without a final dot.
       if (host.ends_with('.')) hosts.push_back(host.substr(0, host.size() - 1));
     }
     for (const char* const host : kLocalHosts) {

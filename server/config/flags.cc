@@ -131,7 +131,8 @@ void DeclareLimits(Knobs& knobs, Config& config) {
                "Accept a world-writable data directory, for file systems without permissions");
 
   knobs.Group("Upgrades");
-  knobs.Count("feature-level-max", &config.feature_level_max, 1, state::kFeatureLevelMax,
+  knobs.Count("feature-level-max", &config.feature_level_max, state::kFeatureLevelMin,
+              state::kFeatureLevelMax,
               "Highest feature level the cluster may reach, so that an upgrade can be rolled back");
 }
 

@@ -115,7 +115,7 @@ void ClientConnections::Displace(uint64_t id) {
 
 // A crowd has dialled again meanwhile. Clients that have kept their connections give those dials up as
 // soon as they get a reply, and the handshakes would only delay that and the heartbeats. But if many
-// have closed their connections, as older clients do, they need their handshakes at once.
+// have closed their connections, they need their handshakes at once.
 void ClientConnections::OnPause() {
   constexpr size_t kCrowdMin = 100;
   if (handshakes_ == nullptr || size() < kCrowdMin) return;

@@ -290,6 +290,7 @@ void NodeRunner::CarryOut(std::optional<storage::LogWrite>* own_write) {
   node::NodeActions& actions = actions_;
   node_->TakeActions(&actions);
   cluster_id_.store(node_->announced_cluster_id(), std::memory_order_relaxed);
+  is_level_too_low_.store(node_->follows_below_min_level(), std::memory_order_relaxed);
   for (const node::NodeNote& note : actions.notes) callbacks_.on_note(note);
   for (const node::Fields& line : actions.audit) callbacks_.on_audit(line);
   if (actions.fatal) {

@@ -120,6 +120,8 @@ class NodeRunner {
   [[nodiscard]] static WallTime WallNow();
   // Returns the id that the node announces to clients, or zero. Any thread may call it.
   [[nodiscard]] ClusterId cluster_id() const { return cluster_id_; }
+  // Returns Node::follows_below_min_level. Any thread may call it.
+  [[nodiscard]] bool is_level_too_low() const { return is_level_too_low_; }
 
  private:
   void StartTls();
@@ -193,6 +195,7 @@ class NodeRunner {
   // In the order in which the node said it, closes included, so that none overtakes another.
   std::deque<node::ClientOutput> owed_;
   std::atomic<ClusterId> cluster_id_;
+  std::atomic<bool> is_level_too_low_ = false;
   bool is_sending_on_ = false;  // the next round is posted
 
   std::function<void()> on_stopped_;  // set while the node is stopping

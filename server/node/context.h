@@ -76,6 +76,15 @@ struct NodeContext {
   }
 
   [[nodiscard]] bool leads() const { return !led_term.is_zero(); }
+  [[nodiscard]] bool is_below_min_level() const {
+    return database->feature_level() < options.feature_level_min;
+  }
+  // Returns true if another node leads the cluster below that level. Until this node has applied an
+  // entry of the current term, a low level only shows that it is behind.
+  [[nodiscard]] bool follows_below_min_level() const {
+    return is_below_min_level() && !leads() && !raft->leader_id().is_zero() &&
+           applied.term == raft->term() && !database->cluster_id().is_zero();
+  }
   // Of every database that this node has.
   [[nodiscard]] state::HashKey hash_key() const { return state::HashKey::FromSeed(options.seed); }
 };

@@ -305,6 +305,9 @@ ClusterId Node::announced_cluster_id() const {
 bool Node::is_serving() const {
   return impl_->context.is_serving;
 }
+bool Node::follows_below_min_level() const {
+  return impl_->context.follows_below_min_level();
+}
 int64_t Node::suppressed_ms() const {
   return impl_->replication.suppressed_ms();
 }

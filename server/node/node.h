@@ -163,6 +163,7 @@ class Node {
   [[nodiscard]] ClusterId announced_cluster_id() const;  // See peers/peers.h.
   // Leads, and answers requests: all that was committed before its election is applied.
   [[nodiscard]] bool is_serving() const;
+  [[nodiscard]] bool follows_below_min_level() const;  // See context.h.
   // Cluster time that was held back so far, by a stall, an outage or a pause.
   [[nodiscard]] int64_t suppressed_ms() const;
 

@@ -58,7 +58,7 @@ void Outbox::SendToClient(ConnectionId connection, const FrameHeader& header,
 void Outbox::SendToRelay(RelayId relay, const FrameHeader& header, absl::string_view payload) {
   std::string frame;
   AppendFrame(frame, header, payload);
-  SendToRelay(relay, std::move(frame));
+  actions_.relays.push_back({.relay = relay, .address = {}, .bytes = std::move(frame)});
 }
 
 void Outbox::PutFirst(ConnectionId connection) {

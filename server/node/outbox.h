@@ -46,9 +46,6 @@ class Outbox {
                                .rank = rank,
                                .bytes = {}});
   }
-  void SendToRelay(RelayId relay, std::string frames) {
-    actions_.relays.push_back({.relay = relay, .address = {}, .bytes = std::move(frames)});
-  }
   void SendToRelay(RelayId relay, const FrameHeader& header, absl::string_view payload);
   void CloseRelay(RelayId relay) {
     actions_.relays.push_back({.relay = relay, .address = {}, .bytes = {}, .close = true});

@@ -93,13 +93,11 @@ struct NodeOptions {
   // Random; becomes the cluster's id if this node is the one that forms it.
   ClusterId cluster_id_draw;
   state::Settings bootstrap_settings;
-  std::string version;  // shown in status
-  // Bits of PeerHello.features: what this node names in its hellos, sends and understands. Without
-  // the newest one it behaves as a node of the version before that, for tests of upgrades.
-  uint64_t peer_features =
-      kPeerFeatureDigests | kPeerFeatureProbes | kPeerFeatureRelays | kPeerFeatureSnapshotWindow;
-  // The highest feature level that this node's cluster may have, at most state::kFeatureLevelMax. A
-  // lower one holds the cluster back, as an older version of lockd does.
+  std::string version;                                // shown in status
+  uint64_t peer_features = kPeerFeaturesOfEveryNode;  // for PeerHello.features
+  // The feature levels at which this node serves. Only tests lower the minimum. A maximum below
+  // state::kFeatureLevelMax holds the cluster back, as an older version of lockd does.
+  uint32_t feature_level_min = state::kFeatureLevelMin;
   uint32_t feature_level_max = state::kFeatureLevelMax;
   uint64_t seed = 0;
 

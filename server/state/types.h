@@ -31,6 +31,8 @@ namespace lockd::state {
 // the level it knows and never skips one.
 inline constexpr uint16_t kCommandVersion = 1;
 inline constexpr uint32_t kFeatureLevelMax = 6;
+// The lowest level at which a leader serves. Lower ones occur only in stored logs and snapshots.
+inline constexpr uint32_t kFeatureLevelMin = 6;
 
 inline constexpr int64_t kEndedSessionKeptMs = 60'000;
 // How long, and of how many names, it is known that their last exclusive hold was not released.
@@ -57,8 +59,8 @@ struct Settings {
   // these must fit into what may wait for one connection (4 MiB by default).
   uint64_t waiters_per_session_max = 32'768;
   uint64_t cleanup_holds_max = 1'024;  // K of "at most K holds per entry" cleaned up
-  // Selects how a principal is taken from a certificate. 0 is the rule of lockd 0.2.0; 1 needs
-  // feature level 3, and new clusters start with it.
+  // Selects how a principal is taken from a certificate. New clusters start with 1. Stored data
+  // can have 0, the first common name, and its policy then names those principals.
   uint64_t modern_principals = 0;
   friend bool operator==(const Settings&, const Settings&) = default;
 };

@@ -11,6 +11,7 @@
 #include "protocol/base/bytes.h"
 #include "protocol/base/random.h"
 #include "protocol/raft.pb.h"
+#include "server/state/types.h"
 #include "tests/e2e/hostile.h"
 
 namespace lockd::e2e {
@@ -252,6 +253,7 @@ TEST_F(HostileBytes, WhatStrangersSayIsLoggedEscaped) {
   RawConnection stranger(cluster_.peer_port(0));
   pb::PeerHello hello;
   hello.set_magic(kPeerMagic);
+  hello.set_feature_level_max(state::kFeatureLevelMax);
   hello.set_version_min(1);
   hello.set_version_max(1);
   hello.set_node_id(2);

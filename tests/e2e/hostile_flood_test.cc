@@ -17,6 +17,7 @@
 #include "absl/strings/str_format.h"
 #include "protocol/base/bytes.h"
 #include "protocol/raft.pb.h"
+#include "server/state/types.h"
 #include "tests/e2e/hostile.h"
 
 namespace lockd::e2e {
@@ -215,6 +216,7 @@ TEST(HostilePeer, AnImpostorReachesNoRaftAndEndsNobody) {
   ASSERT_TRUE(before.ok()) << before.status();
   pb::PeerHello impostor;
   impostor.set_magic(kPeerMagic);
+  impostor.set_feature_level_max(state::kFeatureLevelMax);
   impostor.set_version_min(1);
   impostor.set_version_max(1);
   impostor.set_cluster_id(before->cluster_id.value());

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/base/bytes.h"
 #include "protocol/raft.pb.h"
+#include "server/state/types.h"
 #include "tests/e2e/hostile.h"
 
 namespace lockd::e2e {
@@ -120,6 +121,7 @@ TEST_F(Hostile, APeerHelloOnTheClientPortAndAClientHelloOnThePeerPortAreRefused)
   RawConnection client_port(port());
   pb::PeerHello peer;
   peer.set_magic(kPeerMagic);
+  peer.set_feature_level_max(state::kFeatureLevelMax);
   peer.set_node_id(2);
   client_port.SendFrame(Opcode::kHello, 0, peer);
   EXPECT_TRUE(client_port.IsClosedByServer());

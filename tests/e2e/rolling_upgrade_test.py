@@ -1,4 +1,5 @@
 """Rolls three nodes with TLS from the previous release to today's version and back, under clients of both.
+Also upgrades one node of a cluster that is below the lowest feature level of today's version.
 
 LOCKD_PREVIOUS_TREE is the source of that release, with its programs in build/release. `.ci/run --full upgrades` runs it.
 """
@@ -17,7 +18,8 @@ import unittest
 from pathlib import Path
 from typing import NamedTuple
 
-from nodes import BIN, TIMEOUT, SecureCluster, eventually
+from http_api import Caller
+from nodes import BIN, TIMEOUT, ApiCluster, SecureCluster, eventually
 
 
 class Version(NamedTuple):
@@ -184,6 +186,104 @@ class RollingUpgradeTest(unittest.TestCase):
                 self.finish(job)
         for name in (*self.queues, "busy"):
             self.expect_orderly_journal(name)
+
+
+class LowCluster(ApiCluster):
+    """Nodes of the previous release, with a limit on their feature level."""
+
+    def __init__(self, test, level):
+        self.versions, self.limits = [OLD] * 3, [[f"--feature-level-max={level}"]] * 3
+        super().__init__(test, 3, "--segment-bytes=1MiB")
+
+    def start(self, node):
+        super().start(node, *self.limits[node], programs=self.versions[node].programs)
+
+    def restart_without_limit(self, node, version):
+        self.stop(node)
+        self.versions[node], self.limits[node] = version, []
+        self.start(node)
+
+    def problem(self, node, code):
+        """Waits for the problem. Returns the status of /health, and the message."""
+        found = []
+
+        def is_reported():
+            with contextlib.suppress(OSError):
+                status, body = self.get(node, "/health")
+                found.extend((status, it["message"]) for it in json.loads(body)["problems"] if it["code"] == code)
+            return found
+
+        self._test.assertTrue(eventually(is_reported), self.log(node))
+        return found[0]
+
+    def levels(self):
+        return {node["feature_level"] for node in json.loads(self.ask("status", "--json"))}
+
+
+class LowLevelTest(unittest.TestCase):
+    def start(self, level):
+        """Returns a cluster in which a lockctl of the previous release holds a lock until the end of the test."""
+        self.cluster = LowCluster(self, level)
+        self.holder = self.enterContext(subprocess.Popen(
+            [OLD.programs / "lockctl", "lock", "kept", f"--endpoints={','.join(self.cluster.endpoints)}", "--ttl=1m", "--grace=1m",
+             "--", "sh", "-c", "echo $LOCKD_TOKEN; cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        self.token = self.holder.stdout.readline().strip()
+        return self.cluster
+
+    def tearDown(self):
+        self.assertEqual(json.loads(self.cluster.ask("get", "kept", "--json"))["token"], self.token)
+        self.holder.stdin.close()
+        self.assertEqual(self.holder.wait(TIMEOUT), 0, "the holder has lost its lock")
+
+    def start_unraised(self, level):
+        cluster = self.start(level)
+        for node in range(3):
+            cluster.restart_without_limit(node, OLD)
+            cluster.leader()
+        return cluster
+
+    def test_a_node_beside_limited_ones_stays_out_and_names_the_flag(self):
+        cluster = self.start(5)
+        node = (cluster.leader() + 1) % 3
+        cluster.restart_without_limit(node, NEW)
+        status, message = cluster.problem(node, "peer_rejected")
+        self.assertEqual(status, 503)
+        self.assertIn("without --feature-level-max", message)
+        self.assertIn("without --feature-level-max", cluster.problem((node + 1) % 3, "peer_rejected")[1])
+        cluster.ask("lock", "a", "--", "true")
+        cluster.restart_without_limit(node, OLD)
+        cluster.leader()
+        self.assertEqual(cluster.levels(), {5})
+
+    def test_a_follower_keeps_the_leases_and_asks_for_the_raise(self):
+        cluster = self.start_unraised(3)
+        node = (cluster.leader() + 1) % 3
+        lease = Caller(self, cluster.apis[node]).hold(name="leased")
+        cluster.restart_without_limit(node, NEW)
+        status, message = cluster.problem(node, "level_too_low")
+        self.assertEqual(status, 503)
+        self.assertIn("lockctl raise-feature-level", message)
+        caller = Caller(self, cluster.apis[node])
+        self.assertEqual(caller.renew(lease).outcome, "200")
+        for response in caller.acquire(name="a"), caller.release(lease):
+            self.assertEqual(response.outcome, "503 unavailable")
+            self.assertIn("lockctl raise-feature-level", response.text)
+        for level in 4, 5, 6:
+            self.assertEqual(json.loads(cluster.ask("raise-feature-level", "--json"))["feature_level"], level)
+        self.assertTrue(eventually(lambda: cluster.get(node, "/health")[0] == 200))
+        self.assertEqual(caller.release(lease).outcome, "200")
+
+    def test_a_leader_raises_the_level_and_can_roll_back(self):
+        cluster = self.start_unraised(1)
+        node = (cluster.leader() + 1) % 3
+        cluster.restart_without_limit(node, NEW)
+        cluster.problem(node, "level_too_low")
+        self.assertTrue(eventually(lambda: cluster.lockctl("transfer-leadership", f"--to={node + 1}").returncode == 0))
+        cluster.leader()
+        cluster.restart_without_limit(node, OLD)
+        cluster.leader()
+        self.assertEqual(cluster.levels(), {6})
+        self.assertTrue(eventually(lambda: len({it["digest"] for it in json.loads(cluster.ask("status", "--json"))}) == 1))
 
 
 unittest.main()

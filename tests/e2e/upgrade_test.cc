@@ -1,10 +1,7 @@
-// Upgrades a cluster to the next feature level, node by node, while clients work. Then repeats the
-// workload with clients that use the new features.
-#include <gmock/gmock.h>
+// Restarts a cluster node by node, as an upgrade does, while clients use several kinds of locks.
 #include <gtest/gtest.h>
 
 #include <atomic>
-#include <functional>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -12,19 +9,11 @@
 #include <vector>
 
 #include <lockd/blocking_client.h>
-#include "protocol/base/exit_status.h"
 #include "tests/e2e/load.h"
 #include "tests/support/cluster.h"
 
 namespace lockd::e2e {
 namespace {
-
-using ::testing::HasSubstr;
-
-testing::ProcessResult RaiseFeatureLevel(const Cluster& cluster) {
-  return testing::RunProcess(
-      "lockctl", {"raise-feature-level", "--timeout", "30s", "--endpoints", cluster.endpoints()});
-}
 
 // Clients that read under two locks and occasionally write under one. They hold both names shared,
 // and upgrade one hold to exclusive and downgrade it again.
@@ -106,24 +95,8 @@ class Readers {
   std::vector<std::thread> threads_;
 };
 
-// An upgrade is a restart with another binary. Here the binaries differ in their highest feature
-// level.
-void RestartEach(Cluster& cluster, const testing::Words& environment,
-                 const std::function<void()>& before, const std::function<bool()>& goes_on) {
-  for (size_t node = 0; node < cluster.size(); ++node) {
-    before();
-    EXPECT_EQ(cluster.Stop(node), 0);
-    cluster.set_environment(node, environment);
-    cluster.Start(node);
-    cluster.WaitUntilCaughtUp();
-    ASSERT_TRUE(goes_on()) << "after the restart of node " << node + 1;
-  }
-}
-
-TEST(Upgrade, LosesNoLockAndBringsNewKindsOfLocks) {
-  const testing::Words version_before = {"LOCKD_FEATURE_LEVEL_MAX=1"};
+TEST(Upgrade, ARollingRestartLosesNoLock) {
   Cluster cluster(3);
-  for (size_t node = 0; node < 3; ++node) cluster.set_environment(node, version_before);
   cluster.StartAllAlike();
   BlockingClient client(cluster.client_options());
   const auto session = client.OpenSession({.operation_timeout = kPatience});
@@ -131,21 +104,13 @@ TEST(Upgrade, LosesNoLockAndBringsNewKindsOfLocks) {
   AcquireResult kept = session->Acquire("kept");
   ASSERT_TRUE(kept.granted()) << kept.ToStatus();
   Load load(cluster, 3, 2);
-
-  const auto cannot_yet = [&] {
-    const testing::ProcessResult refused = RaiseFeatureLevel(cluster);
-    EXPECT_EQ(refused.exit_status, kExitRefused);
-    EXPECT_THAT(refused.error, HasSubstr("node 3 is at level 1"));
-    EXPECT_EQ(session->Acquire("page", {.mode = LockMode::kShared}).status,
-              AcquireStatus::kInvalid);
-  };
-  RestartEach(cluster, {}, cannot_yet, [&] { return load.Goes(20); });
-  const testing::ProcessResult raised = RaiseFeatureLevel(cluster);
-  EXPECT_EQ(raised.exit_status, 0) << raised.error;
-
   Readers readers(cluster, 3);
-  RestartEach(
-      cluster, {}, [] {}, [&] { return load.Goes(20) && readers.Go(10, 10); });
+  for (size_t node = 0; node < cluster.size(); ++node) {
+    EXPECT_EQ(cluster.Stop(node), 0);
+    cluster.Start(node);
+    cluster.WaitUntilCaughtUp();
+    ASSERT_TRUE(load.Goes(20) && readers.Go(10, 10)) << "after the restart of node " << node + 1;
+  }
   readers.Stop();
   load.Stop();
   EXPECT_EQ(readers.failures(), 0u);
@@ -153,13 +118,6 @@ TEST(Upgrade, LosesNoLockAndBringsNewKindsOfLocks) {
   EXPECT_TRUE(kept.lock.held());
   EXPECT_EQ(session->Release(std::move(kept.lock)), ReleaseStatus::kReleased);
   cluster.WaitUntilAlike();
-
-  // The feature level cannot be lowered again.
-  EXPECT_EQ(cluster.Stop(0), 0);
-  cluster.set_environment(0, version_before);
-  cluster.Start(0);
-  EXPECT_EQ(cluster.process(0).Await(), kExitUsage);
-  EXPECT_THAT(cluster.ReadLog(0), HasSubstr("the cluster is at feature level 2"));
 }
 
 }  // namespace

@@ -35,7 +35,7 @@ CASES = [
          "no_late_attach_beside_deposed_leader"),
     Case("CONNECTIONS=2 TTL=2 GRACE=3", "promises"),
     Case("CONNECTIONS=3 GRACE=0", "promises", "never_ends never_held_after_failover"),
-    # The rule of 0.4.0 fails, but only if an attach is late and a leader is deposed.
+    # A grace at every close fails, but only if an attach is late and a leader is deposed.
     broken("EVERY_CLOSE_STARTS_GRACE"),
     Case("CONNECTIONS=2 FAULT=EVERY_CLOSE_STARTS_GRACE LATE_ATTACHES=false", "promises"),
     Case("CONNECTIONS=2 FAULT=EVERY_CLOSE_STARTS_GRACE TERMS=1", "promises"),

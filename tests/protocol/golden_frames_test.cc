@@ -1,4 +1,4 @@
-// Frames as each protocol version encoded them: what a client or a node of an older lockd sends.
+// Frames as each protocol version encoded them: what a client or a node of the last release sends.
 // One for each message of lock.proto and raft.proto, with all its fields set. A field that came
 // later is not in them: what is left out must still mean what it meant.
 #include <google/protobuf/descriptor.h>

@@ -131,7 +131,7 @@ groups:
           summary: "{{ $labels.job }}: the leader {{ $labels.instance }} cannot grant locks ({{ $labels.code }})"
           runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-disk-is-full-or-failing
       - alert: LockdNodeUnusable
-        expr: lockd_problem{code=~"loading|not_joined|no_leader|no_majority|catching_up"} == 1
+        expr: lockd_problem{code=~"loading|not_joined|no_leader|no_majority|catching_up|level_too_low"} == 1
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -68,17 +68,11 @@ bool Relays::Take(ConnectionId client, const FrameView& frame) {
     links_.Refuse(client, pb::ERROR_CODE_PROTOCOL, "two open requests have the same id");
     return true;
   }
-  if (relay.is_greeted) {
-    context_.outbox.SendToRelay(place->first, header, frame.payload);
+  if (!relay.is_greeted) relay.early_bytes += kFrameHeaderBytes + frame.payload.size();
+  if (relay.early_bytes > kEarlyBytesMax) {
+    End(place);
   } else {
-    relay.early_bytes += kFrameHeaderBytes + frame.payload.size();
-    if (relay.early_bytes > kEarlyBytesMax) {
-      End(place);
-    } else if (links_.IsSimple(client)) {
-      AppendFrame(relay.held, header, frame.payload);  // see OnHello
-    } else {
-      context_.outbox.SendToRelay(place->first, header, frame.payload);
-    }
+    context_.outbox.SendToRelay(place->first, header, frame.payload);
   }
   LOCKD_REACH(kRelayPassedOn);
   return true;
@@ -128,7 +122,7 @@ Relays::Place Relays::PlaceOf(ConnectionId client, const pb::LeaderHint& leader,
   context_.outbox.DialRelay(id, leader.client_address(), peer_links_.LinkForRelaysTo(leader_),
                             RankOfRequest(request, *context_.database));
   context_.outbox.SendToRelay(id, {.opcode = Opcode::kHello}, hello.SerializeAsString());
-  return relays_.emplace(id, Relay{.client = client, .held = {}, .requests = {}}).first;
+  return relays_.emplace(id, Relay{.client = client, .requests = {}}).first;
 }
 
 void Relays::OnFrame(RelayId id, const FrameView& frame) {
@@ -138,7 +132,8 @@ void Relays::OnFrame(RelayId id, const FrameView& frame) {
   if (frame.header.opcode == Opcode::kReason) {
     OnReason(place, frame);
   } else if (!relay.is_greeted) {
-    OnHello(place, frame);
+    relay.is_greeted = frame.header.opcode == Opcode::kHello;
+    if (!relay.is_greeted) End(place);
   } else if ((frame.header.flags & kFlagReply) == 0) {
     links_.ForwardPush(relay.client, frame);
   } else if (const auto request = relay.requests.find(frame.header.request_id);
@@ -147,21 +142,6 @@ void Relays::OnFrame(RelayId id, const FrameView& frame) {
     relay.requests.erase(request);
     if (relay.is_leader_replaced && !relay.AwaitsTransfer()) End(place);
   }
-}
-
-void Relays::OnHello(Place place, const FrameView& frame) {
-  pb::ServerHello hello;
-  const bool is_hello =
-      frame.header.opcode == Opcode::kHello &&
-      hello.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size()));
-  // A leader of an older version would send pushes, which a simple client does not understand.
-  const bool is_simple = links_.IsSimple(place->second.client);
-  if (!is_hello || (is_simple && (hello.features() & kClientFeatureSimple) == 0)) {
-    End(place);
-    return;
-  }
-  place->second.is_greeted = true;
-  if (is_simple) context_.outbox.SendToRelay(place->first, std::exchange(place->second.held, {}));
 }
 
 // Passes on the reasons that concern the client. A simple client first gets a reply to each request.

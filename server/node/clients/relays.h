@@ -5,7 +5,7 @@
 //              one connection for each client
 //
 // A relay dials the leader's peer port, because no other address is sure to work between nodes. It
-// dials the client address only if the leader is too old for that, or has no link with this node.
+// dials the client address only if the leader has no link with this node.
 //
 // Requests that need the leader, their replies and pushes are forwarded unchanged. If the leader
 // changes or disconnects, pending requests fail with NOT_LEADER, and the client must attach its
@@ -22,7 +22,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <string>
 
 #include "absl/container/btree_map.h"
 #include "protocol/base/ids.h"
@@ -63,7 +62,6 @@ class Relays {
     ConnectionId client;
     bool is_greeted = false;                         // the leader has replied to the hello
     size_t early_bytes = 0;                          // the size of the requests before that
-    std::string held;                                // those requests, if the client is simple
     absl::btree_map<uint32_t, RequestRef> requests;  // pending, by request id
     bool is_leader_replaced = false;                 // only a transfer keeps the relay open
 
@@ -75,7 +73,6 @@ class Relays {
   [[nodiscard]] bool Begin(RequestRef* request);
   // Returns the client's relay to `leader`, creating it if necessary.
   Place PlaceOf(ConnectionId client, const pb::LeaderHint& leader, const FrameView& request);
-  void OnHello(Place place, const FrameView& frame);
   void OnReason(Place place, const FrameView& frame);
   // Closes a relay, fails its pending requests with NOT_LEADER, and pushes NotLeader.
   void End(Place place);

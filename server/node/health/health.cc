@@ -89,9 +89,9 @@ void Health::PublishFindings() {
 }
 
 void Health::LogChanges(const Problems& problems) {
-  static constexpr ProblemId kLogged[] = {"member_stalled",  "address_unreachable", "failover_slow",
-                                          "files_missing",   "disk_stalled",        "audit_failing",
-                                          "peer_unreachable"};
+  static constexpr ProblemId kLogged[] = {
+      "member_stalled", "address_unreachable", "failover_slow",    "files_missing",
+      "disk_stalled",   "audit_failing",       "peer_unreachable", "level_too_low"};
   for (const ProblemId id : kLogged) {
     const std::string& message = problems.Get(id);
     if (is_logged_[id.row()] == !message.empty()) continue;
@@ -114,6 +114,13 @@ Problems Health::SampledProblems() const {
   FindLimitProblems(SharedLimitsOf(*context_.database), &problems);
   problems.Set("address_unreachable", addresses_.Problem());
   problems.Set("peer_unreachable", one_way_links_.Problem());
+  if (context_.follows_below_min_level()) {
+    problems.Set(
+        "level_too_low",
+        absl::StrCat("the cluster is at feature level ", context_.database->feature_level(),
+                     ", but this version needs level ", context_.options.feature_level_min,
+                     "; run `lockctl raise-feature-level` until it has that level"));
+  }
   return problems;
 }
 

@@ -10,12 +10,8 @@ namespace lockd::node {
 std::vector<LimitUsage> SharedLimitsOf(const state::LockDatabase& database) {
   const state::Settings& settings = database.settings();
   const state::SessionTable& sessions = database.sessions();
-  // From feature level 3 on, an ended session is evicted to make room for a new one.
-  const uint64_t with_ended =
-      database.feature_level() < 3 ? sessions.live_count() + sessions.kept_count() : 0;
   return {
       {"sessions_max", sessions.live_count(), settings.sessions_max},
-      {"open and recently ended sessions", with_ended, 2 * settings.sessions_max},
       {"locks_max", database.lock_count(), settings.locks_max},
       {"waiters_max", database.waiter_count() + sessions.outcome_count(), settings.waiters_max},
       {"value_bytes", database.locks().value_bytes(), state::kValuesBytesMax, kValueBytesMax},

@@ -38,15 +38,14 @@ PeerClaim ClaimOf(const pb::PeerHello& hello) {
           .your_incarnation = Incarnation{hello.your_incarnation()},
           .client_address = hello.client_address(),
           .peer_address = hello.peer_address(),
-          .feature_level_max = std::max(uint32_t{1}, hello.feature_level_max()),
+          .feature_level_max = hello.feature_level_max(),
           .removed_you = hello.removed_you(),
           .restored_from = RestoredFrom(hello),
           .you_moved = hello.you_moved(),
           .last_index = raft::Index{hello.last_index()}};
 }
 
-std::optional<std::vector<NodeId>> SilentMembersIn(const pb::PeerHello& hello) {
-  if (!hello.lists_silent_members()) return std::nullopt;
+std::vector<NodeId> SilentMembersIn(const pb::PeerHello& hello) {
   std::vector<NodeId> members;
   for (const uint64_t id : hello.silent_members()) {
     if (members.size() < kMembersMax) members.emplace_back(id);
@@ -128,7 +127,7 @@ std::optional<PeerMessage> PeerLinks::ReadMessage(PeerLinkId id, const Link& lin
                                                   const FrameView& frame) {
   std::optional<PeerMessage> read;
   absl::Status status;
-  if (IsDigestFrame(frame.header.opcode) && (options_.peer_features & kPeerFeatureDigests) != 0) {
+  if (IsDigestFrame(frame.header.opcode)) {
     const absl::StatusOr<std::optional<DigestMessage>> message =
         ParseDigestMessage(link.peer, options_.node_id, frame);
     if (message.ok() && message->has_value()) {
@@ -202,6 +201,15 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
            absl::StrCat("node ", options_.node_id,
                         " was started alone, without --join or --peers, so it joins no cluster; "
                         "if this persists, see its log"));
+    return;
+  }
+  // If this node became the leader, it would raise the level, and that peer would exit.
+  if (claim.feature_level_max < options_.feature_level_min) {
+    Refuse(id, pb::ERROR_CODE_PROTOCOL,
+           absl::StrCat("node ", claim.node_id, " supports only feature level ",
+                        claim.feature_level_max, ", but node ", options_.node_id, " needs level ",
+                        options_.feature_level_min, "; restart node ", claim.node_id,
+                        " without --feature-level-max, or upgrade it"));
     return;
   }
   const Verdict verdict = formation_.OnHello(claim);
@@ -389,13 +397,9 @@ NodeId PeerLinks::FirstWithout(uint64_t feature) const {
   return NodeId{0};
 }
 
-bool PeerLinks::Shares(NodeId peer, uint64_t feature) const {
-  const auto link = LinkTo(peer);
-  return link != links_.end() && (options_.peer_features & link->second.features & feature) != 0;
-}
-
 PeerLinkId PeerLinks::LinkForRelaysTo(NodeId peer) const {
-  return Shares(peer, kPeerFeatureRelays) ? LinkTo(peer)->first : PeerLinkId{0};
+  const auto link = LinkTo(peer);
+  return link == links_.end() ? PeerLinkId{0} : link->first;
 }
 
 size_t PeerLinks::FrameBytesMax(PeerLinkId id) const {
@@ -634,15 +638,12 @@ void PeerLinks::Send(const OverrideMessage& message) {
 void PeerLinks::Send(NodeId to, const pb::PeerProbe& probe) {
   const auto link = LinkTo(to);
   if (link == links_.end()) return;
-  if ((options_.peer_features & link->second.features & kPeerFeatureProbes) == 0) return;
   outbox_.SendToPeer(link->first, HeaderOf(Opcode::kProbe), probe);
 }
 
 void PeerLinks::Send(const DigestMessage& message) {
   const auto link = LinkTo(message.to);
   if (link == links_.end()) return;
-  const uint64_t common = options_.peer_features & link->second.features;
-  if ((common & kPeerFeatureDigests) == 0) return;
   SendDigestMessage(message, link->first, outbox_);
 }
 

@@ -97,10 +97,8 @@ class PeerLinks {
   [[nodiscard]] bool HasSlowDisk(NodeId peer) const;
   // Of this node and those that it has a link with; zero: all have this bit of PeerHello.features.
   [[nodiscard]] NodeId FirstWithout(uint64_t feature) const;
-  // Returns true if this node has a link to `peer`, and both have this bit.
-  [[nodiscard]] bool Shares(NodeId peer, uint64_t feature) const;
   [[nodiscard]] bool IsLinked(NodeId peer) const { return LinkTo(peer) != links_.end(); }
-  // Returns the link that this node has dialled to `peer`, if that port accepts relays, or zero.
+  // Returns the link that this node has dialled to `peer`, or zero.
   [[nodiscard]] PeerLinkId LinkForRelaysTo(NodeId peer) const;
   // Returns true if another cluster of this name has dialled this node as one of its members.
   [[nodiscard]] bool is_expected_elsewhere() const { return is_expected_elsewhere_; }
@@ -110,7 +108,7 @@ class PeerLinks {
   [[nodiscard]] bool HasAnyLink(NodeId peer) const;
   // Sets the members that this node's hellos list as silent.
   void SetSilentMembers(std::vector<NodeId> members);
-  // Returns the members that `peer` lists as silent, or null if it is too old or has not dialled.
+  // Returns the members that `peer` lists as silent, or null if it has not dialled.
   [[nodiscard]] const std::vector<NodeId>* SilentMembersOf(NodeId peer) const;
   // What one node has found out about another, and sends to it in its hellos.
   struct Feedback {
@@ -138,7 +136,7 @@ class PeerLinks {
   [[nodiscard]] LocalTime NextWakeup() const;
 
   // Dropped when there is no good link: the core expects messages to be lost, and so does the
-  // digest watch. Its messages are dropped too when one side does not know them.
+  // digest watch.
   void Send(raft::Message message);
   void Send(const DigestMessage& message);
   void Send(const OverrideMessage& message);

@@ -7,8 +7,8 @@
 // the next level (SetFeatureLevel) when an operator requests it, if every member is reachable and
 // advertises that level in its hello.
 //
-// The level never rises by itself. That would end the chance to roll an upgrade back, and an older
-// lockctl on a backup machine may be unable to save the snapshots of the new level.
+// Above NodeOptions::feature_level_min, the level never rises by itself. That would end the chance
+// to roll an upgrade back. Proposer raises stored data that is below that minimum.
 //
 // If a member returns with an older version after the level was raised, the leader sends it no
 // entries or snapshots, because the member would fail to apply them and exit. The leader reports

@@ -35,7 +35,7 @@ pb::TransferResult WireOf(TransferOutcome outcome) {
 void HandOver::On(const RequestRef& request, const pb::TransferLeadershipRequest& wire) {
   const NodeId to{wire.to_node_id()};
   if (context_.is_serving && choice_.HasWorseCertificate(to)) {
-    // Released clients know no result for this, but they all show the message of an error.
+    // The reply has no result for this, and every client shows the message of an error.
     connections_.ReplyError(
         request, pb::ERROR_CODE_INVALID_ARGUMENT,
         absl::StrCat("clients cannot connect to node ", to,

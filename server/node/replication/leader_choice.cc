@@ -137,7 +137,6 @@ void LeaderChoice::Report(NodeId peer, pb::PeerProbe* probe) const {
   const int64_t floor_ms = context_.now < remembered_until_ ? remembered_ms_ : 0;
   probe->set_majority_ms(static_cast<uint32_t>(std::max(majority_ms_, floor_ms)));
   probe->set_is_reachable(addresses_.is_reachable());
-  probe->set_is_hidden(!addresses_.is_reachable());
   if (certificate_seconds_) probe->set_certificate_lasts_s(*certificate_seconds_);
   if (peer == chosen_) probe->set_chosen_for_term(chosen_term_.value());
 }

@@ -56,7 +56,6 @@ std::string Flaw(const pb::ChangeMembersRequest& wire) {
         return "peer_address is only valid with the actions add and update";
       return "";
     default:
-      // The client takes what begins so for the answer of an older version.
       return "action must be add, remove, promote or update";
   }
 }
@@ -118,7 +117,7 @@ std::optional<raft::ConfigurationChange> MemberChanges::NextChange(WallTime now)
       }
       connections_.ReplyError(front.request, pb::ERROR_CODE_INVALID_ARGUMENT, status.message());
     } else if (const auto* refusal = std::get_if<absl::Status>(&step)) {
-      // Released clients know no result for this, but they all show the message of an error.
+      // The reply has no result for this, and every client shows the message of an error.
       connections_.ReplyError(front.request, pb::ERROR_CODE_INVALID_ARGUMENT, refusal->message());
     } else {
       Answer(front, std::get<pb::ChangeMembersResult>(step));

@@ -44,6 +44,10 @@ void Proposer::Propose(bool has_housekeeping) {
     ProposeBootstrap();
     return;
   }
+  if (context_.is_below_min_level()) {
+    ProposeMinLevel();
+    return;
+  }
   if (!context_.is_serving || (is_member_check_due_ && ProposeMembers())) return;
   is_member_check_due_ = has_housekeeping;
   if (is_transferring()) return;  // ProposeMembers() may have started a transfer.
@@ -55,11 +59,26 @@ void Proposer::Propose(bool has_housekeeping) {
   ProposeEntry(sources_.commands.Take(sources_.keep_alives, wall_now_));
 }
 
+bool Proposer::HasAppliedWholeLog() const {
+  return raft().has_committed_in_term() && raft().applied_index() == raft().last_index();
+}
+
+// This does not wait for members that are down, because a node that lacks this level cannot take
+// part anyway: PeerLinks refuses it.
+void Proposer::ProposeMinLevel() {
+  if (!HasAppliedWholeLog()) return;
+  LOCKD_REACH(kStoredLevelRaised);
+  const uint32_t level = context_.options.feature_level_min;
+  context_.outbox.Note(absl::StrCat("raising the feature level of the stored data from ",
+                                    context_.database->feature_level(), " to ", level));
+  ProposeCommand(state::SetFeatureLevel{level});
+}
+
 // The first leader bootstraps the cluster once it has heard from every initial member, so that the
 // first command registers all incarnations. It also waits until its whole log is applied. If the
 // state still has no cluster id then, the log contains no Bootstrap.
 void Proposer::ProposeBootstrap() {
-  if (!raft().has_committed_in_term() || raft().applied_index() != raft().last_index()) return;
+  if (!HasAppliedWholeLog()) return;
   std::optional<std::vector<state::Member>> members = formation_.Founders();
   if (!members) return;
   state::Bootstrap founding{.cluster_id = context_.options.cluster_id_draw,
@@ -71,7 +90,7 @@ void Proposer::ProposeBootstrap() {
     return;
   }
   // As part of the first command, the setting is in force before any client is served.
-  if (founding.feature_level >= 3) founding.settings.modern_principals = 1;
+  founding.settings.modern_principals = 1;
   const std::optional<uint64_t> numbers_from =
       state::NumbersFrom(context_.database->last_number(), wall_now_);
   if (numbers_from) {

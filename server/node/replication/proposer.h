@@ -3,7 +3,8 @@
 //
 // ProposalPace decides when the next entry may be formed. In order of priority, Proposer proposes:
 //
-//   1. the Bootstrap or Refound command, if the cluster has no id yet;
+//   1. the Bootstrap or Refound command, if the cluster has no id yet, or the lowest feature level
+//      at which this node serves, if the stored data is below it;
 //   2. a change of the members, a member's registration, or a higher feature level;
 //   3. a change of the settings;
 //   4. keep-alives and clients' commands, or an empty entry that only advances the time.
@@ -89,6 +90,8 @@ class Proposer {
   [[nodiscard]] raft::Raft& raft() const { return *context_.raft; }
   [[nodiscard]] bool is_transferring() const { return !raft().transfer_target().is_zero(); }
 
+  [[nodiscard]] bool HasAppliedWholeLog() const;
+  void ProposeMinLevel();
   void ProposeBootstrap();
   void ProposeRestore(state::Bootstrap founding);
   // These two return whether they proposed an entry.

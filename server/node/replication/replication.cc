@@ -283,7 +283,7 @@ void Replication::CheckLeadership() {
   if (context_.is_serving || context_.is_stopping) return;
   if (!serve_from_ && raft().has_committed_in_term()) serve_from_ = raft().commit_index();
   if (serve_from_ && raft().applied_index() >= *serve_from_ &&
-      !context_.database->cluster_id().is_zero()) {
+      !context_.database->cluster_id().is_zero() && !context_.is_below_min_level()) {
     context_.is_serving = true;
     peers_.CheckIfStray();
     connections_.OnServing();

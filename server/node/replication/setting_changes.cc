@@ -65,8 +65,7 @@ absl::StatusOr<state::SetSettings> SettingChanges::CommandOf(
   }
   // `cleanup_holds_max` limits the cleanup work in one entry. With a large value, applying an entry
   // could stall the leader until the followers elect another one. New requests therefore have a
-  // lower limit than ValidateCommand(), which must keep accepting what older versions of lockd
-  // wrote.
+  // lower limit than ValidateCommand(), which must keep accepting what stored logs contain.
   constexpr uint64_t kCleanupHoldsMax = 16'384;
   if (names.contains("cleanup_holds_max") &&
       command.settings.cleanup_holds_max > kCleanupHoldsMax) {

@@ -109,7 +109,8 @@ void SnapshotBackup::Answer(const Take& take, const TakenSnapshot& snapshot) {
 void SnapshotBackup::On(const RequestRef& request, const pb::ReadSnapshotRequest& wire) {
   if (!HasState(request)) return;
   if (wire.is_saved()) {
-    CountBackup();
+    context_.metrics.Set("last_backup_timestamp_seconds",
+                         static_cast<uint64_t>(context_.wall_now.value() / 1'000));
     Answer(request, pb::READ_SNAPSHOT_RESULT_READ);
     return;
   }
@@ -143,15 +144,7 @@ void SnapshotBackup::On(const RequestRef& request, const pb::ReadSnapshotRequest
         context_.options.retry_after_ms);
     return;
   }
-  reads_.push_back({.request = request,
-                    .snapshot = *snapshot,
-                    .offset = wire.offset(),
-                    .will_confirm = wire.will_confirm()});
-}
-
-void SnapshotBackup::CountBackup() {
-  context_.metrics.Set("last_backup_timestamp_seconds",
-                       static_cast<uint64_t>(context_.wall_now.value() / 1'000));
+  reads_.push_back({.request = request, .snapshot = *snapshot, .offset = wire.offset()});
 }
 
 void SnapshotBackup::RunReads(LocalTime now) {
@@ -185,8 +178,6 @@ bool SnapshotBackup::OnJobDone(const storage::SnapshotJobDone& done) {
   const Read read = *place;
   reads_.erase(place);
   if (done.status.ok() && !done.bytes.empty()) {
-    const bool is_last = read.offset + done.bytes.size() == read.snapshot.bytes;
-    if (is_last && !read.will_confirm && context_.database->feature_level() < 5) CountBackup();
     Answer(read.request, pb::READ_SNAPSHOT_RESULT_READ, done.bytes);
     return true;
   }

@@ -8,9 +8,6 @@
 //     :                                    :
 //     ├── is saved ───────────────────────►│   sets the time of the last backup
 //
-// Clients up to 0.4.0 send no such confirmation. Their download counts as a backup instead, but not
-// from feature level 5 on, where their lockctl rejects what it has downloaded.
-//
 // An entry that is not applied yet is waited for, but not long. All who wait for an entry that one
 // snapshot covers share it. One that fails is answered as such, and so is whoever asks while the
 // taker rests after it. The two newest snapshots are kept and a reader holds up none: one that is
@@ -86,7 +83,6 @@ class SnapshotBackup {
     RequestRef request;
     raft::SnapshotId snapshot;
     uint64_t offset = 0;
-    bool will_confirm = false;
     uint64_t job = 0;  // zero: it waits for its turn
   };
 
@@ -101,7 +97,6 @@ class SnapshotBackup {
   [[nodiscard]] std::optional<TakenSnapshot> Find(raft::Index index) const;
   void Answer(const Take& take, const TakenSnapshot& snapshot);
 
-  void CountBackup();
   void RunReads(LocalTime now);
   [[nodiscard]] size_t ReadsUnderWay() const;
   void Answer(const RequestRef& request, pb::ReadSnapshotResult result, std::string content = {});

@@ -32,10 +32,9 @@ void SnapshotReceiver::OnChunk(NodeId from, raft::SnapshotChunk chunk) {
 }
 
 bool SnapshotReceiver::Accepts(const raft::SnapshotChunk& chunk) const {
-  const bool has_window = (context_.options.peer_features & kPeerFeatureSnapshotWindow) != 0;
   return stage_ == Stage::kWriting && !chunk.bytes.empty() && chunk.offset < snapshot_.bytes &&
          chunk.offset == (writes_.empty() ? next_offset_ : writes_.back().end) &&
-         writes_.size() < (has_window ? SnapshotWindow::kPiecesMax : 1);
+         writes_.size() < SnapshotWindow::kPiecesMax;
 }
 
 void SnapshotReceiver::Write(raft::SnapshotChunk chunk) {

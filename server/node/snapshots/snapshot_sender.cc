@@ -22,10 +22,7 @@ void SnapshotSender::OnReply(NodeId from, const raft::SnapshotChunkReply& reply)
     transfer.read = 0;
   }
   transfer.acknowledged = reply.next_offset;
-  // An older follower drops the pieces that arrive while it writes.
-  const bool has_window = peer_links_.Shares(from, kPeerFeatureSnapshotWindow);
-  transfer.window.OnAcknowledged(reply.next_offset, has_window ? SnapshotWindow::kPiecesMax : 1,
-                                 context_.now);
+  transfer.window.OnAcknowledged(reply.next_offset, context_.now);
   transfer.ask_at = context_.now + AnswerNs(from);
 }
 

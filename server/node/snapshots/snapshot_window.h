@@ -29,15 +29,15 @@ class SnapshotWindow {
 
   // `end` is the offset after the piece.
   void OnSent(uint64_t end, LocalTime at) { pieces_.push_back({end, at, std::ssize(pieces_) + 1}); }
-  // The follower has written everything before `offset`, and accepts `pieces_max` at a time.
-  void OnAcknowledged(uint64_t offset, size_t pieces_max, LocalTime now) {
+  // The follower has written everything before `offset`.
+  void OnAcknowledged(uint64_t offset, LocalTime now) {
     for (; !empty() && pieces_.front().end <= offset; pieces_.pop_front()) {
       const Piece& piece = pieces_.front();
       const int64_t took_ns = std::max<int64_t>(now - piece.sent_at, 1);
       fastest_ns_ = std::min(fastest_ns_, took_ns);
       const int64_t fitting = 1 + piece.in_flight * (fastest_ns_ + kQueueingNs) / took_ns;
       const size_t size =
-          std::min(static_cast<size_t>(std::min(fitting, 2 * piece.in_flight)), pieces_max);
+          std::min(static_cast<size_t>(std::min(fitting, 2 * piece.in_flight)), kPiecesMax);
       // After the sender has paused, a low rate says nothing about the link.
       size_ = took_ns > fastest_ns_ + kQueueingNs ? size : std::max(size, size_);
     }

@@ -46,8 +46,7 @@ def start(stack: contextlib.ExitStack, *command: str | Path, stderr: int | None 
 def node_flags(node: int, folder: Path) -> list[str]:
     return [f"--node-id={node}", f"--data-dir={folder}/{node}", f"--client-listen=127.0.0.1:{CLIENT_PORT + node}",
             f"--http-listen=127.0.0.1:{HEALTH_PORT + node}", f"--peer-listen={SlowLinks.NEAR}:{PEER_PORT + node}",
-            f"--peer-advertise={SlowLinks.FAR}:{PEER_PORT + node}", "--snapshot-log-bytes=8MiB", "--feature-level-max=4",
-            "--log-level=error"]
+            f"--peer-advertise={SlowLinks.FAR}:{PEER_PORT + node}", "--snapshot-log-bytes=8MiB", "--log-level=error"]
 
 
 def measure(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> None:
@@ -84,7 +83,7 @@ def measure(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bin", type=Path, help="the folder with lockd, lockctl and lockbench")
-    parser.add_argument("--leader", type=Path, help="another lockd for the leader, of version 0.4.0 or later")
+    parser.add_argument("--leader", type=Path, help="another lockd for the leader")
     parser.add_argument("--member", type=Path, help="the same for the new member")
     parser.add_argument("--round-trip-ms", type=int, choices=range(1001), default=150, metavar="N", help="default: 150")
     parser.add_argument("--locks", type=int, default=900_000, help="held throughout (default: 900000)")

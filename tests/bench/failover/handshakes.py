@@ -61,8 +61,7 @@ class Crowd:
         return len(json.loads(self.cluster.ask("list", "--json")))
 
     def spares(self) -> int:
-        """Returns 0 for older nodes, which lack the metric."""
-        return sum(max(0, int(self.cluster.metric(node, "spare_connections"))) for node in range(3))
+        return sum(int(self.cluster.metric(node, "spare_connections")) for node in range(3))
 
     def handshakes(self, counted: list[int]) -> list[int]:
         """Returns the sums of COUNTERS. A relay's handshake counts at both of its nodes."""

@@ -184,7 +184,7 @@ TEST(PolicyLimits, SayWhatToChange) {
 
   const std::vector<std::string> many = {"a", "b", "c", "d", "e", "f", "g"};
   policy = {.rules = {kWideRulesMax + 1, {many, {Verb::kLock}, many}}};
-  EXPECT_EQ(Validate(policy), absl::OkStatus()) << "as at feature level 2";
+  EXPECT_EQ(Validate(policy), absl::OkStatus()) << "in one piece";
   policy.quotas = {{{"a"}, {.value_bytes = 0}}};
   EXPECT_TRUE(refuses(policy, "give it a rule of its own"));
   policy.rules.pop_back();

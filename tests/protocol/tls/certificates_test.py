@@ -646,7 +646,7 @@ class CommandTest(unittest.TestCase):
         (self.folder / "issued.txt").unlink()
         self.run_command("--revoke=node")
         self.assertEqual(self.revoked(), {alice, bob, node})
-        for file in ("issued.txt", "authority.crl"):  # as in a directory of version 0.2.0
+        for file in ("issued.txt", "authority.crl"):  # A stored directory can lack them.
             (self.folder / file).unlink()
         self.assertIn("warning: authority.crl and issued.txt were both missing", self.run_command("--revoke=bob"))
         self.assertEqual(self.revoked(), {bob})

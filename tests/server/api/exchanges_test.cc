@@ -50,8 +50,8 @@ struct HttpCall {
 
 class ApiCluster {
  public:
-  // Without `is_level_five`, the exchanges work as they do in an older cluster.
-  explicit ApiCluster(bool is_level_five) : is_level_five_(is_level_five) {
+  // Without `knows_open_index`, no open carries its acquire, as at a node that has just started.
+  explicit ApiCluster(bool knows_open_index = true) : knows_open_index_(knows_open_index) {
     env_.StartAll();
     leader_ = env_.AwaitLeader();
     follower_ = OtherThan(leader_);
@@ -61,7 +61,7 @@ class ApiCluster {
   HttpCall& Begin(int node, const http::Request& request) {
     HttpCall& call = calls_.emplace_back(env_, node);
     call.link.random = Random(calls_.size());
-    if (is_level_five_) call.link.cluster.open_index = env_.node(node).database().open_index();
+    if (knows_open_index_) call.link.cluster.open_index = env_.node(node).database().open_index();
     call.exchange = std::get<0>(MakeExchange(request, &call.link));
     call.exchange->Start(env_.now());
     return call;
@@ -90,8 +90,6 @@ class ApiCluster {
   void Step(HttpCall& call) {
     if (!env_.IsUp(call.at) || call.is_closed) return;
     call.link.cluster.id = env_.node(call.at).database().cluster_id();
-    call.link.cluster.is_in_event_ids = true;
-    call.link.cluster.has_absent_waiters = is_level_five_;
     for (const node::Received& frame : call.client.Receive()) {
       call.exchange->OnFrame({frame.header, frame.payload}, env_.now());
     }
@@ -126,23 +124,17 @@ class ApiCluster {
     node::TestClient(env_, leader_).Call<lockd::pb::UnlockReply>(Opcode::kUnlock, unlock);
   }
 
-  const bool is_level_five_;
+  bool knows_open_index_;
   node::NodeEnv env_{3};
   int leader_ = 0;
   int follower_ = 0;
   std::deque<HttpCall> calls_;
 };
 
-class ApiExchanges : public ::testing::TestWithParam<bool>, public ApiCluster {
- protected:
-  ApiExchanges() : ApiCluster(GetParam()) {}
-};
-INSTANTIATE_TEST_SUITE_P(AtLevelFive, ApiExchanges, ::testing::Bool());
+class ApiExchanges : public ::testing::Test, public ApiCluster {};
 
-class ApiOneCommit : public ::testing::Test, public ApiCluster {
+class ApiOneCommit : public ApiExchanges {
  protected:
-  ApiOneCommit() : ApiCluster(/*is_level_five=*/true) {}
-
   // Lets the call's request take effect, and replaces its reply with the error of a failover.
   void LoseReply(HttpCall& call) {
     Step(call);
@@ -157,7 +149,7 @@ class ApiOneCommit : public ::testing::Test, public ApiCluster {
   }
 };
 
-// ---- From feature level 5 on
+// ---- One commit for a request
 
 TEST_F(ApiOneCommit, AGrantAFailedTryAndAReleaseAreOneRequestEach) {
   HttpCall& grant = Acquire(leader_, R"("name":"a")");
@@ -224,10 +216,10 @@ TEST_F(ApiOneCommit, AReleaseWhoseReplyIsLostStillReportsTheTruth) {
 
 // ---- The life of a lease
 
-TEST_P(ApiExchanges, ALeaseWorksAtAnyNodeAndItsSecretStartsANewOneAfterItsEnd) {
+TEST_F(ApiExchanges, ALeaseWorksAtAnyNodeAndItsSecretStartsANewOneAfterItsEnd) {
   HttpCall& first = Idempotent(follower_, 0);
   ASSERT_EQ(Await(first), 201);
-  EXPECT_EQ(first.sent.size(), GetParam() ? 1u : 2u);
+  EXPECT_EQ(first.sent.size(), 1u);
   Pass(2'000);
   HttpCall& retry = Idempotent(leader_, 0);
   ASSERT_EQ(Await(retry), 201);
@@ -245,7 +237,7 @@ TEST_P(ApiExchanges, ALeaseWorksAtAnyNodeAndItsSecretStartsANewOneAfterItsEnd) {
   EXPECT_NE(next.Field("token"), first.Field("token"));
 }
 
-TEST_P(ApiExchanges, ALeaseOutlivesItsConnectionButNotItsTtl) {
+TEST_F(ApiExchanges, ALeaseOutlivesItsConnectionButNotItsTtl) {
   HttpCall& call = Idempotent(leader_, 0);
   ASSERT_EQ(Await(call), 201);
   call.client.Disconnect();
@@ -257,7 +249,7 @@ TEST_P(ApiExchanges, ALeaseOutlivesItsConnectionButNotItsTtl) {
   EXPECT_EQ(Sessions(), 0u);
 }
 
-TEST_P(ApiExchanges, ARefusedRequestLeavesNoSession) {
+TEST_F(ApiExchanges, ARefusedRequestLeavesNoSession) {
   Blocker();
   EXPECT_EQ(Await(Idempotent(follower_, 0)), 409);
   EXPECT_EQ(Await(Idempotent(follower_, 200)), 409);
@@ -266,7 +258,7 @@ TEST_P(ApiExchanges, ARefusedRequestLeavesNoSession) {
   EXPECT_EQ(Sessions(), 1u);
 }
 
-TEST_P(ApiExchanges, ARevokedHoldIsLostAndPassesOnOnlyAtItsRelease) {
+TEST_F(ApiExchanges, ARevokedHoldIsLostAndPassesOnOnlyAtItsRelease) {
   HttpCall& call = Idempotent(leader_, 0);
   ASSERT_EQ(Await(call), 201);
   Revoke();
@@ -277,10 +269,9 @@ TEST_P(ApiExchanges, ARevokedHoldIsLostAndPassesOnOnlyAtItsRelease) {
   EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_FREE);
 }
 
-TEST_P(ApiExchanges, AReleaseSurvivesAConcurrentRenewal) {
+TEST_F(ApiExchanges, AReleaseSurvivesAConcurrentRenewal) {
   HttpCall& call = Blocker();
   HttpCall& release = Use(leader_, "release", call);
-  if (!GetParam()) Step(release);  // the attach
   release.is_frozen = true;
   EXPECT_EQ(Await(Use(follower_, "renew", call)), 200);
   release.is_frozen = false;
@@ -290,7 +281,7 @@ TEST_P(ApiExchanges, AReleaseSurvivesAConcurrentRenewal) {
 
 // ---- Waiting
 
-TEST_P(ApiExchanges, AWaiterKeepsItsPlaceBeyondItsTtlAndAcrossAFailover) {
+TEST_F(ApiExchanges, AWaiterKeepsItsPlaceBeyondItsTtlAndAcrossAFailover) {
   HttpCall& blocker = Blocker();
   HttpCall& first = Idempotent(follower_, -1);
   Pass(100);
@@ -306,15 +297,15 @@ TEST_P(ApiExchanges, AWaiterKeepsItsPlaceBeyondItsTtlAndAcrossAFailover) {
   EXPECT_EQ(Sessions(), 1u);
 }
 
-TEST_P(ApiExchanges, ANodeWithoutALeaderGivesUp) {
+TEST_F(ApiExchanges, ANodeWithoutALeaderGivesUp) {
   env_.Crash(leader_);
   env_.Crash(OtherThan(leader_, follower_));
   EXPECT_EQ(Await(Idempotent(follower_, -1)), 503);
 }
 
-TEST_P(ApiExchanges, AHangUpAtAnyStepLeavesNothingBehind) {
-  const int steps_to_grant = GetParam() ? 1 : 2;
-  for (int steps = 1; steps <= steps_to_grant; ++steps) {
+TEST_F(ApiExchanges, AHangUpAtAnyStepLeavesNothingBehind) {
+  for (const auto& [steps, steps_to_grant] : {std::pair(1, 1), {1, 2}, {2, 2}}) {
+    knows_open_index_ = steps_to_grant == 1;
     HttpCall& call = Idempotent(follower_, -1);
     for (int i = 0; i < steps; ++i) {
       Step(call);
@@ -328,7 +319,7 @@ TEST_P(ApiExchanges, AHangUpAtAnyStepLeavesNothingBehind) {
   }
 }
 
-TEST_P(ApiExchanges, AStopWithdrawsOnlyARequestThatCannotBeRetried) {
+TEST_F(ApiExchanges, AStopWithdrawsOnlyARequestThatCannotBeRetried) {
   Blocker();
   HttpCall& idempotent = Idempotent(follower_, -1);
   HttpCall& other = Acquire(follower_, R"("name":"a","wait_ms":-1,"ttl_ms":60000)");
@@ -340,7 +331,7 @@ TEST_P(ApiExchanges, AStopWithdrawsOnlyARequestThatCannotBeRetried) {
   EXPECT_EQ(Lock().waiters(), 1u);
 }
 
-TEST_P(ApiExchanges, AHangUpDuringALongOutageIsWithdrawnAfterIt) {
+TEST_F(ApiExchanges, AHangUpDuringALongOutageIsWithdrawnAfterIt) {
   Blocker();
   HttpCall& plain = Acquire(follower_, R"("name":"a","wait_ms":-1,"ttl_ms":600000)");
   HttpCall& idempotent =
@@ -357,9 +348,8 @@ TEST_P(ApiExchanges, AHangUpDuringALongOutageIsWithdrawnAfterIt) {
   EXPECT_EQ(Lock().waiters(), 0u);
 }
 
-TEST_P(ApiExchanges, ATryThatAFailoverDelaysIsWithdrawnByAHangUp) {
+TEST_F(ApiExchanges, ATryThatAFailoverDelaysIsWithdrawnByAHangUp) {
   HttpCall& call = Acquire(follower_, R"("name":"a","ttl_ms":600000)");
-  if (!GetParam()) Pass(10);  // the open
   env_.Crash(leader_);
   for (int i = 0; i < 500; ++i) {
     HangUp(call);
@@ -369,7 +359,7 @@ TEST_P(ApiExchanges, ATryThatAFailoverDelaysIsWithdrawnByAHangUp) {
   EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_FREE);
 }
 
-TEST_P(ApiExchanges, NeitherAWaitNorAFailoverConfirmsALease) {
+TEST_F(ApiExchanges, NeitherAWaitNorAFailoverConfirmsALease) {
   HttpCall& blocker = Blocker();
   HttpCall& call =
       Acquire(follower_, R"("name":"a","wait_ms":-1,"ttl_ms":600000,"confirm_within_ms":3000)");
@@ -382,7 +372,7 @@ TEST_P(ApiExchanges, NeitherAWaitNorAFailoverConfirmsALease) {
   EXPECT_EQ(Lock().status(), lockd::pb::LOCK_STATUS_FREE);
 }
 
-TEST_P(ApiExchanges, NoRenewalPromisesMoreThanTheMaximumHold) {
+TEST_F(ApiExchanges, NoRenewalPromisesMoreThanTheMaximumHold) {
   const LocalTime start = env_.now();
   HttpCall& call = Acquire(leader_, R"("name":"a","max_hold_ms":9000)");
   ASSERT_EQ(Await(call), 201);
@@ -397,7 +387,7 @@ TEST_P(ApiExchanges, NoRenewalPromisesMoreThanTheMaximumHold) {
 
 // ---- Requests with the same secret
 
-TEST_P(ApiExchanges, ARetryTakesOverTheWaitAndCanWithdrawIt) {
+TEST_F(ApiExchanges, ARetryTakesOverTheWaitAndCanWithdrawIt) {
   Blocker();
   HttpCall& first = Idempotent(follower_, -1);
   Pass(100);
@@ -411,7 +401,7 @@ TEST_P(ApiExchanges, ARetryTakesOverTheWaitAndCanWithdrawIt) {
   EXPECT_EQ(Sessions(), 1u);
 }
 
-TEST_P(ApiExchanges, ARetryWithAShorterWaitEndsTheWaitEarlier) {
+TEST_F(ApiExchanges, ARetryWithAShorterWaitEndsTheWaitEarlier) {
   Blocker();
   for (const int64_t wait_ms : {0, 1'500}) {
     HttpCall& first = Idempotent(follower_, -1);
@@ -424,7 +414,7 @@ TEST_P(ApiExchanges, ARetryWithAShorterWaitEndsTheWaitEarlier) {
   }
 }
 
-TEST_P(ApiExchanges, ALateHangUpDoesNotFreeTheLockOfARetry) {
+TEST_F(ApiExchanges, ALateHangUpDoesNotFreeTheLockOfARetry) {
   HttpCall& blocker = Blocker();
   HttpCall& first = Idempotent(follower_, -1);
   Pass(100);
@@ -441,7 +431,7 @@ TEST_P(ApiExchanges, ALateHangUpDoesNotFreeTheLockOfARetry) {
 }
 
 // The network has delayed the first attempt, so it has the newest epoch when it hangs up.
-TEST_P(ApiExchanges, ADuplicateThatHangsUpDoesNotFreeTheLock) {
+TEST_F(ApiExchanges, ADuplicateThatHangsUpDoesNotFreeTheLock) {
   HttpCall& granted = Idempotent(leader_, -1);
   ASSERT_EQ(Await(granted), 201);
   for (int steps = 1; steps <= 2; ++steps) {
@@ -456,7 +446,7 @@ TEST_P(ApiExchanges, ADuplicateThatHangsUpDoesNotFreeTheLock) {
   }
 }
 
-TEST_P(ApiExchanges, AnAbandonedRequestThatAttachesAfterAFailoverYieldsToTheRetry) {
+TEST_F(ApiExchanges, AnAbandonedRequestThatAttachesAfterAFailoverYieldsToTheRetry) {
   HttpCall& blocker = Blocker();
   HttpCall& first = Idempotent(follower_, -1);
   Pass(100);
@@ -472,7 +462,7 @@ TEST_P(ApiExchanges, AnAbandonedRequestThatAttachesAfterAFailoverYieldsToTheRetr
   EXPECT_EQ(Await(retry), 201);
 }
 
-TEST_P(ApiExchanges, ARetryThatMeetsAWithdrawalStartsOver) {
+TEST_F(ApiExchanges, ARetryThatMeetsAWithdrawalStartsOver) {
   HttpCall& blocker = Blocker();
   Idempotent(leader_, -1);
   Pass(100);
@@ -489,11 +479,11 @@ TEST_P(ApiExchanges, ARetryThatMeetsAWithdrawalStartsOver) {
   EXPECT_EQ(Await(third), 201);
 }
 
-TEST_P(ApiExchanges, AGrantThatIsGivenBackIsNeitherReportedNorCountedAsARelease) {
+TEST_F(ApiExchanges, AGrantThatIsGivenBackIsNeitherReportedNorCountedAsARelease) {
   ASSERT_EQ(Await(Acquire(leader_, R"("name":"a","ttl_ms":1000)")), 201);
   Pass(1'600);
   HttpCall& first = Idempotent(leader_, -1);
-  Pass(GetParam() ? 10 : 20);
+  Pass(10);
   first.is_frozen = true;
   const uint64_t unused_token = Lock().token();
   ASSERT_NE(unused_token, 0u);
@@ -507,7 +497,7 @@ TEST_P(ApiExchanges, AGrantThatIsGivenBackIsNeitherReportedNorCountedAsARelease)
   EXPECT_EQ(retry.Field("previous"), "expired");
 }
 
-TEST_P(ApiExchanges, ConcurrentRetriesAllGetTheSameLease) {
+TEST_F(ApiExchanges, ConcurrentRetriesAllGetTheSameLease) {
   for (int i = 0; i < 12; ++i) Idempotent(1 + i % 3, i % 2 * 10'000);
   for (const HttpCall& call : calls_) {
     ASSERT_EQ(Await(call), 201);
@@ -520,7 +510,7 @@ TEST(ApiRaces, NoOrderOfRetriesHangUpsAndFailoversEndsAReportedLease) {
   int grants = 0;
   for (uint64_t seed = 0; seed < 40; ++seed) {
     Random random(seed);
-    ApiCluster cluster(/*is_level_five=*/seed % 2 == 0);
+    ApiCluster cluster(/*knows_open_index=*/seed % 2 == 0);
     HttpCall& blocker = cluster.Blocker();
     const uint64_t release_at = random.Below(60);
     const uint64_t crash_at = random.Below(150);
@@ -726,7 +716,7 @@ TEST_F(ApiOutage, AWithdrawalEndsAfterAnHour) {
 
 // ---- Reads
 
-TEST_P(ApiExchanges, AWatchResumesAfterAnyOfItsEventsAtAnotherNode) {
+TEST_F(ApiExchanges, AWatchResumesAfterAnyOfItsEventsAtAnotherNode) {
   const auto blocks = [](const HttpCall& call) {
     return std::vector<std::string>(absl::StrSplit(call.stream, "\n\n", absl::SkipEmpty()));
   };
@@ -749,7 +739,7 @@ TEST_P(ApiExchanges, AWatchResumesAfterAnyOfItsEventsAtAnotherNode) {
   }
 }
 
-TEST_P(ApiExchanges, AWatchEndsIfItsNodeIsCutOff) {
+TEST_F(ApiExchanges, AWatchEndsIfItsNodeIsCutOff) {
   HttpCall& watch = Begin(follower_, {.target = "/v1/watch"});
   Pass(11'000);
   EXPECT_EQ(watch.status(), 0);
@@ -757,7 +747,7 @@ TEST_P(ApiExchanges, AWatchEndsIfItsNodeIsCutOff) {
   EXPECT_EQ(Await(watch), 503);
 }
 
-TEST_P(ApiExchanges, ACursorOfAnotherTermIsRefused) {
+TEST_F(ApiExchanges, ACursorOfAnotherTermIsRefused) {
   const uint64_t term = env_.node(leader_).raft().term().value();
   const std::string target = "/v1/locks?cursor=1&term=";
   EXPECT_EQ(Await(Begin(follower_, {.target = absl::StrCat(target, term)})), 200);

@@ -36,11 +36,6 @@ class OptionsTest(SharedClusterTest):
             self.assertEqual(grant["previous"], "released")
             self.expect(self.leader.call("POST", "/v1/leases/release", grant | flags), "200")
 
-    def test_below_level_6_a_lost_lease_is_left_to_expire(self):
-        caller = self.caller(Cluster(self, 1, "--feature-level-max=5"), 0)
-        self.expect(caller.call("POST", "/v1/leases/release", caller.hold(name="a") | {"lost": True}), "200")
-        self.assertEqual(caller.explain("a")["status"], "held")
-
     def test_only_an_acquire_is_refused_for_arriving_late(self):
         def post(path, body, not_after):
             return self.follower.call("POST", f"/v1/leases{path}", body, {"Lockd-Not-After": str(not_after)})
@@ -142,8 +137,10 @@ class OptionsTest(SharedClusterTest):
 
 
 class UpgradeTest(ApiTest):
-    def test_level_3_names_the_option_that_it_lacks(self):
-        [caller] = self.callers(Cluster(self, 1, "--feature-level-max=3"))
+    def test_a_higher_minimum_ttl_names_the_option_that_it_refuses(self):
+        cluster = Cluster(self, 1)
+        cluster.ask("settings", "set", "session_ttl_ms_min=20000")
+        [caller] = self.callers(cluster)
         self.expect(caller.acquire(name="a", confirm_within_ms=10_000), "400 invalid", "confirm_within_ms")
         caller.hold(name="a", max_hold_ms=LONG_MS, at_least_ms=1)
 

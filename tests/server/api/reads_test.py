@@ -134,10 +134,6 @@ class Watches(SharedClusterTest):
         for resumed in (watch, caller.watch("name=a", gap["id"]), caller.watch("name=a", index)):
             self.assertEqual(resumed.events(1)[0]["token"], token)
 
-    def test_ids_keep_the_format_of_0_3_0_while_such_a_node_can_return(self):
-        caller = self.caller(Cluster(self, 1, "--feature-level-max=3"), 0)
-        self.assertRegex(caller.watch("name=a").position, r"^\d+$")
-
     def test_a_node_that_lags_reports_no_gap(self):
         cluster = Cluster(self, 3)
         leader, follower, _ = self.callers(cluster)

@@ -125,7 +125,7 @@ TEST_F(OneNode, ReportsAnUnknownOpcodeAsTheCause) {
   Start();
   const pb::Reason reason = ReasonFor(HeaderOf(static_cast<Opcode>(255), 1), "", true);
   EXPECT_EQ(reason.cause(), pb::ERROR_CAUSE_UNKNOWN_OPCODE);
-  EXPECT_TRUE(reason.message().starts_with("opcode 255 "));  // released clients rely on this text
+  EXPECT_TRUE(reason.message().starts_with("opcode 255 "));
   EXPECT_EQ(ReasonFor(HeaderOf(Opcode::kStatus, 0), "", true).cause(), pb::ERROR_CAUSE_UNSPECIFIED);
 }
 
@@ -490,28 +490,6 @@ TEST_F(OneNode, LimitsSessionsOfTheCluster) {
   EXPECT_EQ(error.code(), pb::ERROR_CODE_RESOURCE_EXHAUSTED);
   EXPECT_NE(error.message().find("limit sessions_max of 1 "), std::string::npos) << error.message();
   EXPECT_GT(error.retry_after_ms(), 0u);
-}
-
-// `lockctl sessions` shows none of those that stand in the way.
-TEST_F(OneNode, SaysThatEndedSessionsCountAtFeatureLevelTwo) {
-  Start([](NodeOptions& options) {
-    options.bootstrap_settings.sessions_max = 2;
-    options.feature_level_max = 2;
-  });
-  TestClient client(*env, 1);
-  for (int i = 0; i < 4; ++i) {
-    TestClient::Session session = client.Open();
-    client.Acquire(session, "a");
-    pb::CloseSessionRequest close;
-    close.set_session_id(session.id);
-    client.Call<pb::CloseSessionReply>(Opcode::kCloseSession, close);
-  }
-  pb::OpenSessionRequest request;
-  request.set_nonce("fifth-nonce-4567");
-  request.set_ttl_ms(10'000);
-  const pb::Error error = client.CallError(Opcode::kOpenSession, request);
-  EXPECT_NE(error.message().find("there are 0 live and 4 ended ones"), std::string::npos)
-      << error.message();
 }
 
 // ---- Reads

@@ -13,7 +13,7 @@ namespace {
 constexpr WallTime kWallStart{1'700'000'000'000};
 constexpr char kLogDirectory[] = "/wal";
 constexpr char kSnapshotDirectory[] = "/snapshots";
-// Holds two writes in format 3, so that a few dozen writes go through several segments.
+// Holds two writes, so that a few dozen writes go through several segments.
 constexpr uint64_t kLogSegmentBytes = 32 * 1024;
 
 Fatal FatalOf(const absl::Status& status) {

@@ -208,6 +208,7 @@ class PeerPort : public testing::Test {
   pb::PeerHello HelloOf(int id) {
     pb::PeerHello hello;
     hello.set_magic(kPeerMagic);
+    hello.set_feature_level_max(state::kFeatureLevelMax);
     hello.set_version_min(1);
     hello.set_version_max(1);
     hello.set_cluster_id(env.directory_cluster(id).value());

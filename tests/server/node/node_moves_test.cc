@@ -260,6 +260,7 @@ class Copies : public Moves {
   std::optional<pb::Reason> SayAt(const std::string& address, uint64_t last_index) {
     pb::PeerHello hello;
     hello.set_magic(kPeerMagic);
+    hello.set_feature_level_max(state::kFeatureLevelMax);
     hello.set_version_min(1);
     hello.set_version_max(1);
     hello.set_cluster_id(env.directory_cluster(3).value());

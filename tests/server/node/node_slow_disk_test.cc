@@ -95,15 +95,6 @@ TEST_F(SlowDisks, ARequestDoesNotWaitForTheWritesInFlight) {
   }
 }
 
-TEST_F(SlowDisks, WritesDoNotOverlapInLogFormat2) {
-  Start(3, [](NodeOptions& options) { options.feature_level_max = 2; });
-  SetAllWritesMs(20);
-  AcquireEvery(2, 1'000);
-  const int before = env_->writes_started(leader_);
-  AcquireEvery(1, 200);
-  EXPECT_LE(env_->writes_started(leader_) - before, 11);
-}
-
 TEST_F(SlowDisks, WritesDoNotOverlapOnADiskThatNoCommitWaitsFor) {
   Start(3);
   for (const int slow : {leader_, OtherThan(leader_)}) {

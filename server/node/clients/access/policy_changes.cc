@@ -66,19 +66,7 @@ std::optional<pb::PolicyOverride> PolicyOverride::NextOffer(LocalTime now) {
   const size_t staged = chunks_.empty() ? 0 : FollowUpload(now);
   if (now < offer_at_) return std::nullopt;
   offer_at_ = now + kOfferPauseMs * kNanosPerMilli;
-  const bool is_first = !std::exchange(has_tried_, true);
-  // If the feature level is too low for the policy, the leader may not understand the frame.
-  const state::Command last =
-      chunks_.empty() ? state::Command(own) : state::CommitPolicy{own.file_hash, chunks_.size()};
-  const absl::Status valid =
-      state::ValidateCommand(last, database.settings(), database.feature_level());
-  if (!valid.ok()) {
-    if (is_first) {
-      context_.outbox.Warn(
-          absl::StrCat("--policy-override cannot be applied yet: ", valid.message()));
-    }
-    return std::nullopt;
-  }
+  has_tried_ = true;
   pb::PolicyOverride offer;
   offer.set_file_hash(own.file_hash);
   offer.set_chunk_number(staged);

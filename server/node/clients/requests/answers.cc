@@ -41,12 +41,6 @@ std::string DescribeClusterLimit(state::LimitKind limit, const state::LockDataba
                                   " of ", database.ValueOfLimit(limit, ""));
   if (limit == state::LimitKind::kValueBytesMax)
     return absl::StrCat(text, " for all values together");
-  if (limit == state::LimitKind::kSessionsMax && database.feature_level() < 3) {
-    absl::StrAppend(&text, ", or twice that including ended sessions, which are kept for ",
-                    FormatDurationMs(state::kEndedSessionKeptMs), "; there are ",
-                    database.session_count(), " live and ", database.sessions().kept_count(),
-                    " ended ones");
-  }
   return absl::StrCat(text, " (see lockctl settings get)");
 }
 

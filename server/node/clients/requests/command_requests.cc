@@ -95,10 +95,8 @@ void CommandRequests::On(const RequestRef& request, const pb::OpenSessionRequest
                          size_t bytes) {
   if (!MayBindOneMore(request)) return;
   state::OpenSession command = CommandOf(wire);
-  if (context_.database->feature_level() >= 2) {
-    command.principal = links_.CallerOf(request.connection).principal();
-    bytes += command.principal->size();
-  }
+  command.principal = links_.CallerOf(request.connection).principal();
+  bytes += command.principal->size();
   if (!wire.has_acquire()) return Submit(request, std::move(command), bytes, Admission::kNewWork);
   if (wire.acquire().has_mutation()) {
     return links_.ReplyError(request, pb::ERROR_CODE_INVALID_ARGUMENT,

@@ -35,7 +35,7 @@ void Disconnects::OnOrphan(const Orphan& orphan) {
                       Nobody{});
   }
   const state::Session* const session = SessionOf(binding);
-  if (session == nullptr || orphan.is_polling || context_.database->feature_level() < 6) return;
+  if (session == nullptr || orphan.is_polling) return;
   if (session->waits == 0 && !orphan.had_requests) return;
   const LocalTime earliest = AddMs(context_.now, kAbsentAfterMs);
   const bool joins_batch = !departures_.empty() && departures_.back().absent_at >= earliest;

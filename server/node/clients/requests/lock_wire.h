@@ -3,8 +3,7 @@
 // Numbers are taken over as they are; state::ValidateCommand says what is out of range. Stamps are
 // the caller's.
 //
-// Clients of before feature level 2 know exclusive locks only, each with one hold. The fields that
-// they read show any other hold as such a one.
+// The top-level fields of a LockRecord show its first hold as an exclusive one, whatever its mode.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_CLIENTS_REQUESTS_LOCK_WIRE_H_

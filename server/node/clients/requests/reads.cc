@@ -353,12 +353,12 @@ void Reads::AnswerGetSettings(const RequestRef& request) {
 
 void Reads::AnswerGetPolicy(const RequestRef& request) {
   const state::StoredPolicy& policy = *context_.database->policy()->content;
-  // An older client would drop what it does not know, and might then set the rest as the policy.
+  // Clients of 0.8.0 send this request first, and read the chunks if it is refused.
   if (!policy.fits_level_2()) {
     return connections_.ReplyError(
         request, pb::ERROR_CODE_INVALID_ARGUMENT,
-        "this client cannot represent the policy, which is above 32 KiB or sets connections, "
-        "requests_per_s or value_bytes; read it with a newer version of lockctl or the library");
+        "the policy is above 32 KiB, or sets connections, requests_per_s or value_bytes; read it "
+        "with get-policy-chunk");
   }
   pb::GetPolicyReply reply;
   FillStamp(context_, reply.mutable_stamp());

@@ -91,6 +91,7 @@ class LyingMember : public ::testing::Test {
     };
     pb::PeerHello hello;
     hello.set_magic(kPeerMagic);
+    hello.set_feature_level_max(state::kFeatureLevelMax);
     hello.set_version_min(1);
     hello.set_version_max(1);
     hello.set_cluster_id(env_.directory_cluster(liar_).value());

@@ -266,7 +266,7 @@ class Certificates : public ChoiceOfLeader {
 
 TEST_F(Certificates, AnExpiredLeaderLeavesOnlyForANodeThatReportsAnotherMinute) {
   Report(first_, 0);
-  env_.RunFor(5'000);  // The others report nothing, like older versions.
+  env_.RunFor(5'000);  // The others report nothing.
   Report(expired_, 0);
   Report(valid_, 59);
   env_.RunFor(5'000);

@@ -173,7 +173,7 @@ TEST(Joining, ANodeWithPeersInsteadOfJoinFollowsButDoesNotCampaign) {
   }
 }
 
-// Version 0.7.0 could admit a node whose directory says that it was started alone.
+// The stored directory of a member can say that it was started alone.
 TEST(Joining, AMemberThatWasFirstStartedAloneLeadsWithTheJoinFlag) {
   Cluster cluster(1);
   NodeEnv& env = cluster.env;

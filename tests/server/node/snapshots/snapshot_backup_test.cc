@@ -125,21 +125,10 @@ TEST_F(Backup, AnyNodeGivesAllItHasApplied) {
   }
 }
 
-// What the leader has answered already, a follower may not have applied yet.
-TEST_F(Backup, ADownloadCountsOnlyBelowLevelFiveAndFromAClientThatWillNotConfirm) {
-  for (const uint32_t level : {4u, 5u}) {
-    SCOPED_TRACE(level);
-    client_.reset();
-    Begin(1, 2, [level](NodeOptions& options) { options.feature_level_max = level; });
-    const pb::TakeSnapshotReply taken = TakeAt(*client_);
-    pb::ReadSnapshotRequest request = ReadOf(taken, 0);
-    request.set_will_confirm(true);
-    ASSERT_EQ(client_->Call<pb::ReadSnapshotReply>(Opcode::kReadSnapshot, request).content().size(),
-              taken.snapshot().bytes());
-    EXPECT_FALSE(HasBackupTime());
-    ReadAll(*client_, taken);
-    EXPECT_EQ(HasBackupTime(), level < 5);
-  }
+TEST_F(Backup, ADownloadAloneDoesNotCount) {
+  Begin(1, 2);
+  ReadAll(*client_, TakeAt(*client_));
+  EXPECT_FALSE(HasBackupTime());
 }
 
 TEST_F(Backup, AConfirmationCountsAlsoIfTheSnapshotIsGone) {

@@ -735,29 +735,6 @@ TEST_F(FarMember, HoldsNothingBackWhileItIsAway) {
   }
 }
 
-TEST_F(FarMember, ExchangesOnePieceAtATimeWithAnOlderVersion) {
-  for (const bool is_leader_older : {false, true}) {
-    SCOPED_TRACE(is_leader_older);
-    seen_.clear();
-    pieces_sent_ = 0;
-    FallBehindFarAway([=](NodeOptions& options) {
-      options.election_ms_min = options.node_id == NodeId(2) ? 300 : 1'000;
-      options.election_ms_max = options.node_id == NodeId(2) ? 400 : 1'400;
-      if ((options.node_id == NodeId(2)) == is_leader_older) {
-        options.peer_features &= ~kPeerFeatureSnapshotWindow;
-      }
-    });
-    ASSERT_EQ(leader_, 2);
-    env().Rejoin(follower_);
-    const auto is_finished = [this] {
-      EXPECT_LE(pieces_sent_, SeenOf("write").size() + 1);
-      return !SeenOf("finish").empty();
-    };
-    ASSERT_TRUE(env().RunUntil(is_finished, 60'000));
-    ExpectCaughtUp();
-  }
-}
-
 // Sends 300 pieces through a link that carries one in `piece_ms`, and has a round trip of 150 ms.
 // Returns the longest time for which a heartbeat would have waited behind them.
 int64_t LongestQueueMs(int64_t piece_ms) {
@@ -776,8 +753,7 @@ int64_t LongestQueueMs(int64_t piece_ms) {
     longest = std::max(longest, link_free_at - now);
     now = acknowledged_at.front();
     acknowledged_at.pop_front();
-    window.OnAcknowledged(acknowledged, SnapshotWindow::kPiecesMax,
-                          LocalTime(now * kNanosPerMilli));
+    window.OnAcknowledged(acknowledged, LocalTime(now * kNanosPerMilli));
   }
   return longest;
 }

@@ -238,10 +238,6 @@ TEST_F(Access, OnlyTheDenialOfAnUnknownTokenHasACause) {
   client::pb::Error cause_only = denial("wrong");
   cause_only.clear_message();
   EXPECT_TRUE(IsUnknownToken(cause_only));
-  // A 0.3.0 node sends only the text, and its HTTP API relies on the text of a newer leader.
-  client::pb::Error text_only = denial("wrong");
-  text_only.clear_cause();
-  EXPECT_TRUE(IsUnknownToken(text_only));
 }
 
 TEST_F(Access, OnlyAMemberSpeaksForAClient) {
@@ -360,7 +356,7 @@ pb::SetPolicyRequest CommitRequest(uint64_t upload_id, uint64_t chunk_count) {
   return request;
 }
 
-TEST_F(Access, AnUploadContinuesAtEachNewLeaderAndAnOldClientCannotReadIt) {
+TEST_F(Access, AnUploadContinuesAtEachNewLeaderAndIsReadOnlyInChunks) {
   const std::vector<Policy> chunks = SplitPolicy(testing::PolicyOfTeams(150));
   for (size_t i = 0; i < chunks.size(); ++i) {
     TestClient admin = As("admin");
@@ -376,7 +372,7 @@ TEST_F(Access, AnUploadContinuesAtEachNewLeaderAndAnOldClientCannotReadIt) {
   As("admin").Call<pb::SetPolicyReply>(Opcode::kSetPolicy, CommitRequest(7, chunks.size()));
   EXPECT_TRUE(MayRead(As("team-0-a"), "team-0/x"));
   EXPECT_THAT(As("admin").CallError(Opcode::kGetPolicy, pb::GetPolicyRequest()).message(),
-              ::testing::HasSubstr("newer version"));
+              ::testing::HasSubstr("get-policy-chunk"));
   env_.RunFor(500);
   env_.ExpectSameState();
 }

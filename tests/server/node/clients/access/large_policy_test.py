@@ -1,20 +1,11 @@
-"""Tests policies of feature level 3, and the upgrade to that level, with real processes.
-
-If LOCKD_RELEASED_BIN names a folder with lockd and lockctl 0.2.0, the upgrade starts from those programs. Otherwise
---feature-level-max stands in for them.
-"""
-import os
-
-RELEASED = os.environ.get("LOCKD_RELEASED_BIN")  # Importing `nodes` removes the variable.
-
+"""Tests large policies with real processes."""
 import hashlib
 import json
 import subprocess
 import unittest
-from pathlib import Path
 
 import lockd
-from nodes import BIN, TIMEOUT, SecureCluster, eventually
+from nodes import BIN, SecureCluster, eventually
 
 ADMIN = '[[rule]]\nwho = ["admin"]\nmay = ["lock", "read", "members", "snapshot", "policy"]\nnames = [""]\n'
 
@@ -34,18 +25,6 @@ def teams(cluster, count, locks=1):
 
 def setting(cluster, name):
     return json.loads(cluster.ask("settings", "get", "--json"))[name]
-
-
-class OldCluster(SecureCluster):
-    is_upgraded = False
-
-    def start(self, node, *flags, programs=None):
-        if self.is_upgraded:
-            super().start(node, *flags)
-        elif RELEASED:
-            super().start(node, *flags, programs=Path(RELEASED))
-        else:
-            super().start(node, "--feature-level-max=2", *flags)
 
 
 class LargePolicyTest(unittest.TestCase):
@@ -75,55 +54,6 @@ class LargePolicyTest(unittest.TestCase):
         cluster.start(0, "--data-dir=restored", "--policy-override=teams.toml")
         self.assertTrue(eventually(lambda: "is the cluster's policy now" in cluster.log(0)), cluster.log(0))
         cluster.ask("policy", "diff", "teams.toml")
-
-    def test_a_rolling_upgrade_keeps_the_policy_and_the_locks(self):
-        cluster = OldCluster(self, 3)
-        cluster.set_policy()
-        policy = cluster.ask("policy", "get")
-        held = cluster.client("billing-cron").lock("billing/kept", value=b"mine")
-        cluster.ask("lock", "billing/delayed", "--at-least=1h", "--", "true", who="billing-1")
-        teams(cluster, 200)
-        cluster.is_upgraded = True
-        for node in range(3):
-            refused = cluster.lockctl("policy", "set", "teams.toml")
-            self.assertEqual(refused.returncode, 4, refused.stderr)
-            self.assertRegex(refused.stderr, "above 32 KiB.*(raise-feature-level|upgrade it)")
-            cluster.stop(node)
-            cluster.start(node)
-            cluster.leader()
-            cluster.ask("policy", "set", "policy.toml")
-            cluster.ask("lock", f"billing/{node}", "--at-least=1h", "--", "true", who="billing-1")
-            self.assertTrue(eventually(lambda: len(self.digests(cluster)) == 1))
-        self.assertIn("needs feature level 3", cluster.lockctl("settings", "set", "modern_principals=1").stderr)
-        cluster.ask("snapshot", "save", "level-2")
-        self.assertEqual(json.loads(cluster.ask("raise-feature-level", "--json"))["feature_level"], 3)
-        self.assertEqual((cluster.ask("policy", "get"), setting(cluster, "modern_principals")), (policy, 0))
-        cluster.ask("settings", "set", "modern_principals=1")
-        cluster.ask("policy", "set", "teams.toml")
-        self.assertTrue(eventually(lambda: len(self.digests(cluster)) == 1))
-        self.assertTrue(held.held)
-        self.assertEqual(json.loads(cluster.ask("get", "billing/kept", "--json"))["token"], str(held.token))
-        held.release()
-        if RELEASED:
-            for command, why in (("policy get", "newer version"), ("snapshot save level-3", "version 4")):
-                done = subprocess.run([Path(RELEASED) / "lockctl", *command.split()], cwd=cluster.folder, text=True,
-                                      env={"LOCKD_ENDPOINTS": ",".join(cluster.endpoints), **cluster.identity("admin")},
-                                      capture_output=True, check=False, timeout=TIMEOUT)
-                self.assertNotEqual(done.returncode, 0)
-                self.assertIn(why, done.stderr)
-
-        # A cluster that is restored from the older backup keeps the older rule for principals.
-        restored = SecureCluster(self, 1)
-        restored.stop(0)
-        subprocess.run([BIN / "lockd", "restore", cluster.folder / "level-2", "--data-dir=restored",
-                        f"--peers=1={restored.peers[0]}", f"--peer-listen={restored.peers[0]}"],
-                       cwd=restored.folder, check=True, capture_output=True)
-        restored.start(0, "--data-dir=restored")
-        self.assertEqual((restored.ask("policy", "get"), setting(restored, "modern_principals")), (policy, 0))
-
-    @staticmethod
-    def digests(cluster):
-        return {node.get("digest") for node in json.loads(cluster.ask("status", "--json"))}
 
     def test_ended_sessions_keep_no_session_out(self):
         cluster = SecureCluster(self, 1)

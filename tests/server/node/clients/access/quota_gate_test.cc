@@ -31,7 +31,7 @@ class Quotas : public ::testing::Test {
     env_.RunFor(200);
     LimitAnn({});
   }
-  // The client has no features, like one of version 0.1.0.
+  // The client has no features.
   TestClient As(const std::string& who, int node = 0, uint64_t features = 0) {
     pb::ClientHello hello;
     hello.set_features(features);

@@ -10,8 +10,8 @@ namespace {
 
 class DisconnectedWaiter : public testing::Test {
  protected:
-  void Start(int nodes = 3, uint32_t level = 6) {
-    env_.emplace(nodes, [level](NodeOptions& options) { options.feature_level_max = level; });
+  void Start(int nodes = 3) {
+    env_.emplace(nodes);
     env_->StartAll();
     leader_ = env_->AwaitLeader();
     TestClient holder(*env_, leader_);
@@ -70,12 +70,6 @@ TEST_F(DisconnectedWaiter, StaysPresentBetweenTwoPolls) {
   request.set_is_polling(true);
   client.Call<pb::KeepAliveReply>(Opcode::kKeepAlive, request);
   client.Disconnect();
-  EXPECT_FALSE(BecomesAbsentWithin(3'000));
-}
-
-TEST_F(DisconnectedWaiter, StaysPresentBelowFeatureLevelSix) {
-  Start(3, 5);
-  Wait(leader_).Disconnect();
   EXPECT_FALSE(BecomesAbsentWithin(3'000));
 }
 

@@ -137,7 +137,7 @@ TEST(LockWire, TheOldestHoldsThatFitAreShownAndAllAreCounted) {
     for (int i = 0; i < fitting; ++i)
       EXPECT_EQ(some.holds(i).token(), 11u + static_cast<uint64_t>(i));
     EXPECT_EQ(some.hold_count(), 3u);
-    EXPECT_EQ(some.token(), 11u) << "the fields of before level 2 are always there";
+    EXPECT_EQ(some.token(), 11u) << "the top-level fields are always there";
   }
 }
 

@@ -211,26 +211,5 @@ TEST_F(OperatorsTest, ASessionGoesToAnotherProcessOnce) {
   EXPECT_EQ(second.Release(session, "a", token).result(), pb::RELEASE_RESULT_RELEASED);
 }
 
-TEST_F(OperatorsTest, AClusterAtLevel1RefusesAllThisAndSaysWhy) {
-  Start(1, [](NodeOptions& options) { options.feature_level_max = 1; });
-  TestClient client = Client();
-  TestClient::Session session = client.Open();
-  const auto expect_refused = [&](Opcode opcode, const google::protobuf::MessageLite& request) {
-    const pb::Error error = client.CallError(opcode, request);
-    EXPECT_EQ(error.code(), pb::ERROR_CODE_INVALID_ARGUMENT) << OpcodeName(opcode);
-    EXPECT_THAT(error.message(), HasSubstr("needs feature level 2, and the cluster is at 1"))
-        << OpcodeName(opcode);
-  };
-  expect_refused(Opcode::kUnlock, UnlockOf("a"));
-  expect_refused(Opcode::kEndSession, EndOf(session.id, true));
-  expect_refused(Opcode::kAttachSession, TakeOverOf(session, std::string(kNonceBytes, 'n')));
-  pb::AcquireRequest request = TestClient::AcquireOf(session, "a", 0);
-  request.set_wants_notice(true);
-  expect_refused(Opcode::kAcquire, request);
-  request = TestClient::AcquireOf(session, "a", 0);
-  request.set_converts_acquire_id(1);
-  expect_refused(Opcode::kAcquire, request);
-}
-
 }  // namespace
 }  // namespace lockd::node

@@ -1,5 +1,4 @@
-// Tests of feature level 2 as clients see it: modes, permits, multi-name requests, values and
-// queues. They also cover what older clients see.
+// Tests of modes, permits, multi-name requests, values and queues, as clients see them.
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -191,7 +190,7 @@ TEST_F(SharedLocks, ANameThatStandsTwiceInARequestIsRefused) {
   EXPECT_EQ(client.Get("a").status(), pb::LOCK_STATUS_FREE);
 }
 
-// An older client reads only the fields up to `waiters`, and knows only exclusive mode.
+// The fields up to `waiters` know only exclusive mode.
 TEST_F(SharedLocks, ClientsOfBeforeSeeAnExclusiveHold) {
   Start();
   TestClient client(*env_, 1);
@@ -398,41 +397,6 @@ TEST_F(SharedLocks, PagesListEachHoldOnceWhileHoldsEnd) {
 
 // ---- Limits, levels, relays
 
-TEST_F(SharedLocks, AClusterAtLevel1RefusesAllThisAndSaysWhy) {
-  Start(1, [](NodeOptions& options) { options.feature_level_max = 1; });
-  TestClient client(*env_, 1);
-  Session session = client.Open();
-  const uint64_t token = client.Acquire(session, "held").grant().token();
-  const uint64_t acquire_id = session.sequence;
-  const auto expect_refused = [&](Opcode opcode, const google::protobuf::MessageLite& request,
-                                  const char* what) {
-    const pb::Error error = client.CallError(opcode, request);
-    EXPECT_EQ(error.code(), pb::ERROR_CODE_INVALID_ARGUMENT) << what;
-    EXPECT_THAT(error.message(), HasSubstr("needs feature level 2, and the cluster is at 1"))
-        << what;
-  };
-  expect_refused(Opcode::kAcquire, RequestFor(session, "a", pb::LOCK_MODE_SHARED), "a mode");
-  expect_refused(Opcode::kAcquire, PermitsOf(session, "a", 1, 2), "permits");
-  pb::AcquireRequest request = TestClient::AcquireOf(session, "a", 0);
-  Also(&request, "b", pb::LOCK_MODE_EXCLUSIVE);
-  expect_refused(Opcode::kAcquire, request, "two names");
-  request = TestClient::AcquireOf(session, "a", 0);
-  request.set_value("v");
-  expect_refused(Opcode::kAcquire, request, "a value");
-  request = TestClient::AcquireOf(session, "a", 0);
-  request.set_at_least_ms(1);
-  expect_refused(Opcode::kAcquire, request, "at least");
-  request = TestClient::AcquireOf(session, "a", 0);
-  request.set_lock_delay_ms(1);
-  expect_refused(Opcode::kAcquire, request, "a lock delay");
-  expect_refused(Opcode::kSetValue, ValueOf(session, acquire_id, "v"), "set-value");
-  expect_refused(Opcode::kRelease, ReleaseOf(session, acquire_id), "a release by acquire id");
-  pb::ReleaseRequest unused = TestClient::ReleaseOf(session, "held", token);
-  unused.set_is_unused(true);
-  expect_refused(Opcode::kRelease, unused, "unused");
-  EXPECT_EQ(client.Release(session, "held", token).result(), pb::RELEASE_RESULT_RELEASED);
-}
-
 // Many short names make a small request, but a large log entry that is expensive to apply.
 TEST_F(SharedLocks, EachNameOfARequestCountsForAdmissionAndForTheSizeOfAnEntry) {
   Start(1, [](NodeOptions& options) {
@@ -493,18 +457,6 @@ TEST_F(SharedLocks, AnyNodeServesSimpleClients) {
   ASSERT_TRUE(reply.has_value());
   EXPECT_EQ(reply->As<pb::AcquireReply>().result(), pb::ACQUIRE_RESULT_GRANTED);
   EXPECT_TRUE(client.Receive().empty()) << "answers only";
-}
-
-// The relaying node may lag behind, so only the leader can check the feature level.
-TEST_F(SharedLocks, SetValueBeforeLevel2IsRefusedByTheLeader) {
-  Start(3, [](NodeOptions& options) { options.feature_level_max = 1; });
-  TestClient client(*env_, OtherThan(leader_), TestClient::Simple{});
-  Session session = client.Open();
-  client.Acquire(session, "a");
-  const pb::Error error =
-      client.CallError(Opcode::kSetValue, ValueOf(session, session.sequence, "v"));
-  EXPECT_EQ(error.code(), pb::ERROR_CODE_INVALID_ARGUMENT);
-  EXPECT_THAT(error.message(), HasSubstr("needs feature level 2"));
 }
 
 }  // namespace
