@@ -219,18 +219,17 @@ void FaultInjector::LoopRestarts(SimNode& node, uint64_t times) {
 // each to catch up. Other faults that hit the nodes meanwhile are ignored.
 bool FaultInjector::ChangeVersion() {
   const bool goes_back = !was_taken_back_ && upgraded_ != nullptr && random_.Chance(1, 6);
-  const Version& from = goes_back ? kThisVersion : kVersionBefore;
-  const Version& to = goes_back ? kVersionBefore : kThisVersion;
+  const Version from = goes_back ? kThisVersion : kVersionBefore;
+  const Version to = goes_back ? kVersionBefore : kThisVersion;
   raft::Index commit;
-  uint32_t feature_level = 1;
+  uint32_t feature_level = 0;
   for (const auto& node : *world_.nodes) {
     if (!Leads(*node)) continue;
     commit = std::max(commit, node->node().raft().commit_index());
     feature_level = std::max(feature_level, node->node().database().feature_level());
   }
   // Taken back when the others were raising the level: the leader says that this one gets no log.
-  if (upgraded_ != nullptr && upgraded_->is_up() &&
-      upgraded_->version().feature_level_max < feature_level) {
+  if (upgraded_ != nullptr && upgraded_->is_up() && upgraded_->version() < feature_level) {
     upgraded_->SetVersion(kThisVersion);
     upgraded_->Stop();
     return true;
@@ -246,7 +245,7 @@ bool FaultInjector::ChangeVersion() {
     (Leads(*node) ? others : followers).push_back(node.get());
   }
   const std::vector<SimNode*>& candidates = followers.empty() ? others : followers;
-  After(Pick(2 * kSeconds, 5 * kSeconds), [this] { RaiseFeatureLevel(state::kFeatureLevelMax); });
+  After(Pick(2 * kSeconds, 5 * kSeconds), [this] { RaiseFeatureLevel(/*times=*/6); });
   if (candidates.empty()) return false;
   upgraded_ = candidates[random_.Below(candidates.size())];
   was_taken_back_ |= goes_back;

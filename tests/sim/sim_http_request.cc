@@ -72,9 +72,7 @@ void SimHttpRequest::OnProcessEnded() {
 
 void SimHttpRequest::ReadClusterInfo() {
   const state::LockDatabase& database = node_.node().database();
-  link_.cluster = {.id = database.cluster_id(),
-                   .open_index = database.open_index(),
-                   .has_absent_waiters = database.feature_level() >= 6};
+  link_.cluster = {.id = database.cluster_id(), .open_index = database.open_index()};
 }
 
 void SimHttpRequest::AdvanceIn(Time delay) {

@@ -133,7 +133,7 @@ void SimNode::Start() {
     log_.Arm(Fault::kCrashAfterGap);
   }
   MeasureDisk();
-  if (version_ != kVersionBefore) ProbeAddresses();
+  ProbeAddresses();
 }
 
 void SimNode::Join(std::string contact_address) {
@@ -174,12 +174,12 @@ void SimNode::MakeNode(storage::OpenedStorage opened) {
   node_options.snapshot_log_bytes = options_.swarm.snapshot_log_bytes;
   node_options.snapshot_bytes_per_s = options_.swarm.snapshot_bytes_per_s;
   node_options.snapshot_piece_bytes_max = options_.swarm.snapshot_piece_bytes;
-  node_options.peer_features = next_version_.peer_features;
-  node_options.feature_level_max = next_version_.feature_level_max;
+  node_options.feature_level_min = std::min(state::kFeatureLevelMin, options_.version);
+  node_options.feature_level_max = next_version_;
   // What comes again is of the same two programs.
   if (next_version_ != version_) network_->ForgetFramesOf(options_.host);
   version_ = next_version_;
-  feature_level_known_ = std::max(feature_level_known_, version_.feature_level_max);
+  feature_level_known_ = std::max(feature_level_known_, version_);
   if (options_.tune) options_.tune(&node_options);
   Trace(absl::StrCat("starts, life ", life_, ", log from ", opened.log.log.base_index, " to ",
                      opened.log.log.last_index, ", snapshot of ", opened.log.log.applied_index));

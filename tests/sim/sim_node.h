@@ -39,17 +39,10 @@
 
 namespace lockd::sim {
 
-// A version of lockd, by what its hellos name.
-struct Version {
-  uint64_t peer_features = node::NodeOptions{}.peer_features;
-  uint32_t feature_level_max = node::NodeOptions{}.feature_level_max;
-  friend bool operator==(const Version&, const Version&) = default;
-};
-inline const Version kThisVersion{};
-inline const Version kVersionBefore{
-    kThisVersion.peer_features & ~(kPeerFeatureDigests | kPeerFeatureProbes | kPeerFeatureRelays |
-                                   kPeerFeatureSnapshotWindow),
-    1};
+// A version of lockd, by its highest feature level.
+using Version = uint32_t;
+inline constexpr Version kThisVersion = state::kFeatureLevelMax;
+inline constexpr Version kVersionBefore = kThisVersion - 1;
 
 class SimNode : public Host {
  public:
@@ -86,6 +79,9 @@ class SimNode : public Host {
 
   SimNode(Scheduler* scheduler, SimNetwork* network, FaultBook* faults, Options options);
 
+  // Before the first start: gives the node a stored log.
+  void StoreInFormat2(Incarnation incarnation, const std::vector<storage::LogWrite>& writes);
+
   // -- process --
   // Nothing, where there is nothing to start: a spare, a lost or a removed node.
   void Start();
@@ -101,7 +97,7 @@ class SimNode : public Host {
   // started again.
   void Stop();
   // The program is of this version from the next start on.
-  void SetVersion(const Version& version) { next_version_ = version; }
+  void SetVersion(Version version) { next_version_ = version; }
   // The process stands still; what arrives waits. `suspended`: its monotonic clock too.
   void Pause(bool suspended);
   void Resume();
@@ -187,7 +183,7 @@ class SimNode : public Host {
   [[nodiscard]] const node::Node& node() const { return *node_; }
   [[nodiscard]] const DiskShadow& shadow() const { return shadow_; }
   // Of the program that runs, or ran last.
-  [[nodiscard]] const Version& version() const { return version_; }
+  [[nodiscard]] Version version() const { return version_; }
   // The highest that a program knew which has run here.
   [[nodiscard]] uint32_t feature_level_known() const { return feature_level_known_; }
   // Counts the lives of this process, from 1.
@@ -292,7 +288,7 @@ class SimNode : public Host {
   std::string contact_address_;
   Version version_ = options_.version;  // of the program that runs, or ran last
   Version next_version_ = options_.version;
-  uint32_t feature_level_known_ = 0;
+  uint32_t feature_level_known_ = options_.version;
   std::string copied_path_;  // for kStaleFile
   std::string copied_contents_;
 

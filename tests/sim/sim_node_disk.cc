@@ -12,6 +12,7 @@
 #include "server/recovery/snapshot_file.h"
 #include "tests/sim/log_blocks.h"
 #include "tests/sim/sim_node.h"
+#include "tests/support/format_2_log.h"
 
 namespace lockd::sim {
 
@@ -307,6 +308,20 @@ bool SimNode::DamageDisk(Damage damage) {
 }
 
 // ---- Another machine
+
+void SimNode::StoreInFormat2(Incarnation incarnation,
+                             const std::vector<storage::LogWrite>& writes) {
+  storage::LogStoreOptions options = MakeStorageOptions().log;
+  options.incarnation_draw = incarnation;
+  storage::Format2Log log(disk_.get(), options);
+  for (const storage::LogWrite& write : writes) {
+    options_.on_write_begins(options_.node_id, write);
+    shadow_.OnWriteStarted(write);
+    log.Write(write);
+    shadow_.OnWriteDone(write);
+    options_.on_durable(options_.node_id, write);
+  }
+}
 
 void SimNode::Retire() {
   if (is_up()) EndProcess(storage::MemFileSystem::Unsynced::kKept);

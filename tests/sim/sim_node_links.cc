@@ -5,7 +5,6 @@
 
 #include "protocol/base/check.h"
 #include "server/node/peers/dial_policy.h"
-#include "tests/sim/checks/version_check.h"
 #include "tests/sim/sim_node.h"
 
 namespace lockd::sim {
@@ -160,9 +159,6 @@ void SimNode::DeliverFrames(LinkId link) {
       return;
     }
     if (connection.is_peer) {
-      const std::string broken =
-          CheckVersion(options_.node_id, version_.peer_features, frame.header.opcode);
-      LOCKD_CHECK(broken.empty(), broken);
       node_->OnPeerFrame(peer_link, frame);
     } else {
       node_->OnClientFrame(client, frame);

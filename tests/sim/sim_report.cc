@@ -17,7 +17,6 @@ void SimReport::Add(const SimReport& other) {
   watched_events += other.watched_events;
   losses += other.losses;
   nodes_lost += other.nodes_lost;
-  mixed_verdicts += other.mixed_verdicts;
   fault_occasions += other.fault_occasions;
   for (size_t i = 0; i < kFaultCount; ++i) faults[i] += other.faults[i];
   for (size_t i = 0; i < kReachCount; ++i) marks[i] += other.marks[i];

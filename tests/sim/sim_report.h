@@ -27,8 +27,6 @@ struct SimReport {
   uint64_t watched_events = 0;
   uint64_t losses = 0;
   uint64_t nodes_lost = 0;  // nodes whose disks were permanently rejected
-  // Verdicts of the digest monitor that were reported while a node of another version was up.
-  uint64_t mixed_verdicts = 0;
   uint64_t fault_occasions = 0;
   FaultCounts faults{};
   ReachCounters marks{};  // of this run

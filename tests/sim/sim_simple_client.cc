@@ -263,11 +263,6 @@ void SimSimpleClient::OnFrame(const FrameView& frame) {
 }
 
 void SimSimpleClient::OnError(const pb::Error& error) {
-  if (session_.is_zero() && confirm_ms_ != 0 &&
-      absl::StrContains(error.message(), "needs feature level 4")) {
-    OpenSession(/*confirm_ms=*/0);
-    return;
-  }
   LOCKD_CHECK(error.code() != pb::ERROR_CODE_INVALID_ARGUMENT &&
                   error.code() != pb::ERROR_CODE_BAD_SEQUENCE,
               "RequestsAreLawful: simple client ", options_.host, ": ", error.message());
@@ -314,7 +309,6 @@ void SimSimpleClient::OnHello(const pb::ServerHello& hello) {
   if (is_cold_ && hello.cluster_id() != cluster_) return LoseSession("its cluster was replaced");
   cluster_ = hello.cluster_id();
   open_index_ = hello.open_index();
-  feature_level_ = hello.feature_level();
   if (session_.is_zero()) {
     SendOpen();
   } else {
@@ -417,7 +411,7 @@ void SimSimpleClient::SendRequest() {
     pb::CloseSessionRequest request;
     request.set_session_id(session_.value());
     if (is_cold_) request.set_nonce(nonce_);
-    request.set_is_cut_off(feature_level_ >= 6 && session_.value() % 4 == 0);
+    request.set_is_cut_off(!options_.swarm.begins_as_version_before() && session_.value() % 4 == 0);
     Ask(Opcode::kCloseSession, request);
   }
 }

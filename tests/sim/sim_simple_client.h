@@ -135,9 +135,8 @@ class SimSimpleClient : public ClientProcess, public Host {
   SessionId session_;     // zero: not open yet
   uint64_t cluster_ = 0;  // that of the session
   uint64_t sequence_ = 0;
-  uint64_t open_index_ = 0;     // of the last hello
-  uint32_t feature_level_ = 0;  // likewise
-  uint64_t opens_ = 0;          // sent with this nonce
+  uint64_t open_index_ = 0;  // of the last hello
+  uint64_t opens_ = 0;       // sent with this nonce
   bool is_cold_ = false;
   LocalTime safe_until_;
   int64_t confirm_ms_ = 0;  // 0 from the connection on whose attach confirms the session

@@ -95,12 +95,16 @@ TEST(Simulation, AWatcherGetsEvents) {
   EXPECT_GT(RunSeed(seed).watched_events, 100u) << seed;
 }
 
-// Verdicts are told while some nodes are of the version that knows none.
-TEST(Simulation, SlowDigestsAreComparedInTheMiddleOfAnUpgrade) {
+TEST(Simulation, SlowAStoredLogIsRaised) {
+  uint64_t seed = 1;
+  while (Swarm::Of(seed).stored_level != 1) ++seed;
+  EXPECT_GT(RunSeed(seed).marks[static_cast<size_t>(Reach::kStoredLevelRaised)], 0u) << seed;
+}
+
+TEST(Simulation, SlowAnUpgradeEndsWithARaise) {
   SimReport sum;
   for (const uint64_t seed : {1u, 5u, 14u, 23u}) sum.Add(RunSeed(seed));
   EXPECT_GT(sum.faults[static_cast<size_t>(Fault::kNodeUpgraded)], 8u);
-  EXPECT_GT(sum.mixed_verdicts, 8u);
   EXPECT_GT(sum.marks[static_cast<size_t>(Reach::kFeatureLevelRaised)], 0u);
 }
 

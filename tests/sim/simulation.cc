@@ -12,7 +12,6 @@
 #include "protocol/base/check.h"
 #include "tests/sim/bounds.h"
 #include "tests/sim/checks/hold_ledger.h"
-#include "tests/sim/checks/version_check.h"
 #include "tests/sim/client_checks.h"
 #include "tests/sim/convergence.h"
 #include "tests/sim/fault_injector.h"
@@ -30,12 +29,12 @@
 #include "tests/sim/sim_simple_client.h"
 #include "tests/sim/sim_watcher.h"
 #include "tests/sim/single_faults.h"
+#include "tests/sim/stored_log.h"
 #include "tests/sim/stranger.h"
 
 namespace lockd::sim {
 namespace {
 
-constexpr size_t kOpcodeAt = 8;  // in a frame
 constexpr Time kFormationTime = 10 * kSeconds;
 // More, when a restored cluster must not go on in the minute of its backup's last number.
 constexpr Time kClocksMinute = 61 * kSeconds;
@@ -67,6 +66,7 @@ class Simulation {
   void RunUntilDone(Time deadline, const char* what, Done done);
 
   void Form();
+  void StartFromStoredLog();
   void AwaitFormation(Time deadline);
   void RunWithFaults();
   void Restore();
@@ -77,12 +77,8 @@ class Simulation {
   [[nodiscard]] Convergence::Run Parts();
 
   void AfterTurn(const SimNode& node);
-  // Of a frame that this node sends to another one.
-  void NoteVersions(const SimNode& sender, Opcode opcode);
   // When the log has raised the feature level.
   void CheckFeatureLevel();
-  // The version before cannot go on in this cluster: it gets this one.
-  void PutUpToDate(SimNode& node) const;
   // Null: a client's, or another stranger's.
   [[nodiscard]] const SimNode* NodeAt(HostId host) const;
   [[nodiscard]] std::string DescribeAll() const;
@@ -119,7 +115,6 @@ class Simulation {
   std::optional<LastingFault> lasting_fault_;
   std::optional<Convergence> convergence_;  // once the faults have stopped
   uint64_t operations_ = 0;
-  uint64_t mixed_verdicts_ = 0;
   uint32_t feature_level_ = 1;  // of the committed log
   uint64_t hash_ = 0;
 };
@@ -210,7 +205,6 @@ void Simulation::BuildNodes() {
     const SimNode* const sender = NodeAt(from);
     const SimNode* const receiver = NodeAt(to);
     if (sender == nullptr || receiver == nullptr) return;
-    NoteVersions(*sender, static_cast<Opcode>(frame[kOpcodeAt]));
     // A machine that lost its disk may join anew, if it had not been let in before.
     if (!sender->is_wiped() && !receiver->is_wiped()) {
       ledgers().OnPeerFrame(sender->node_id(), receiver->node_id(), frame);
@@ -293,7 +287,7 @@ void Simulation::BuildClients() {
 }
 
 void Simulation::GiveBack(SessionId lost, const std::string& nonce) {
-  if (feature_level_ < 6 || !log().reference().SessionIsLive(lost)) return;
+  if (!log().reference().SessionIsLive(lost)) return;
   for (const auto& node : nodes_) {
     if (node->is_up() && node->node().is_serving()) stranger_->GiveBack(node->host(), lost, nonce);
   }
@@ -383,7 +377,6 @@ SimReport Simulation::Report() const {
   report.works = client_checks_.works();
   report.stale_writes_refused = client_checks_.stale_writes_refused();
   if (watcher_ != nullptr) report.watched_events = watcher_->events();
-  report.mixed_verdicts = mixed_verdicts_;
   report.fault_occasions = faults_.occasions();
   report.faults = faults_.counts();
   return report;
@@ -409,8 +402,38 @@ void Simulation::RunUntilDone(Time deadline, const char* what, Done done) {
 // The first start of a cluster needs all its nodes, so faults begin when it has formed.
 void Simulation::Form() {
   faults_.set_on(false);
-  for (auto& node : nodes_) node->Start();
-  AwaitFormation(kFormationTime);
+  if (swarm_.stored_level != 0) StartFromStoredLog();
+  for (auto& node : nodes_) {
+    if (!node->is_up()) node->Start();
+  }
+  AwaitFormation(scheduler_.now() + kFormationTime);
+}
+
+// One member stays down, and the others crash around the time of the raise.
+void Simulation::StartFromStoredLog() {
+  Random random(options_.seed);
+  StoreOldLog(nodes_, swarm_, &random);
+  std::vector<SimNode*> running;
+  const size_t down = random.Below(swarm_.nodes);
+  for (size_t i = 0; i < swarm_.nodes; ++i) {
+    if (i != down) running.push_back(nodes_[i].get());
+  }
+  for (SimNode* const node : running) node->Start();
+  const auto leads = [](const SimNode* node) { return node->node().raft().is_leader(); };
+  for (uint64_t crashes = random.Below(3); crashes > 0; --crashes) {
+    const Time deadline = scheduler_.now() + kFormationTime;
+    while (std::ranges::none_of(running, leads) && scheduler_.RunNext(deadline)) {
+    }
+    RunUntil(scheduler_.now() + static_cast<Time>(random.Below(10'000)) * kMicros);
+    for (SimNode* const node : running) {
+      if (!leads(node) && random.Chance(1, 2)) continue;
+      node->Crash();
+      node->Start();
+    }
+  }
+  RunUntilDone(scheduler_.now() + kFormationTime, "service of a stored cluster", [&] {
+    return std::ranges::any_of(running, [](const auto* node) { return node->node().is_serving(); });
+  });
 }
 
 void Simulation::AwaitFormation(Time deadline) {
@@ -425,30 +448,16 @@ void Simulation::AwaitFormation(Time deadline) {
               " was the id of a cluster before");
 }
 
-void Simulation::NoteVersions(const SimNode& sender, Opcode opcode) {
-  const std::string broken = CheckVersion(sender.node_id(), sender.version().peer_features, opcode);
-  LOCKD_CHECK(broken.empty(), broken);
-  if (opcode != Opcode::kDigestVerdict) return;
-  mixed_verdicts_ += std::any_of(nodes_.begin(), nodes_.end(), [&sender](const auto& node) {
-    return node->is_up() && node->version() != sender.version();
-  });
-}
-
 void Simulation::CheckFeatureLevel() {
   const uint32_t level = log().reference().feature_level();
   if (level == feature_level_) return;
   feature_level_ = level;
   for (const auto& node : nodes_) {
     if (!log().IsMember(node->node_id())) continue;
-    const std::string broken = CheckLevel(node->node_id(), node->feature_level_known(), level);
-    LOCKD_CHECK(broken.empty(), broken);
+    LOCKD_CHECK(node->feature_level_known() >= level,
+                "LevelIsKnown: the cluster is at feature level ", level, ", node ", node->node_id(),
+                " knows levels up to ", node->feature_level_known());
   }
-}
-
-void Simulation::PutUpToDate(SimNode& node) const {
-  if (node.version().feature_level_max >= feature_level_) return;
-  node.SetVersion(kThisVersion);
-  node.Crash();
 }
 
 // ---- Restores
@@ -501,6 +510,9 @@ void Simulation::AfterTurn(const SimNode& node) {
   const bool founds_another = node.is_wiped() && swarm_.nodes == 1 && node.node_id() == NodeId{1};
   if (!founds_another) log().AfterTurn(node);
   CheckFeatureLevel();
+  const uint32_t level = node.node().database().feature_level();
+  LOCKD_CHECK(level > swarm_.stored_level || !node.node().is_serving(),
+              "StoredLevelIsNotServed: node ", node.node_id(), " serves at feature level ", level);
   if (options_.progress != nullptr) {
     *options_.progress = {faults_.occasions(), operations_, scheduler_.now()};
   }

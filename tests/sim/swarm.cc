@@ -1,6 +1,7 @@
 #include "tests/sim/swarm.h"
 
 #include <algorithm>
+#include "server/state/types.h"
 
 namespace lockd::sim {
 namespace {
@@ -129,6 +130,7 @@ constexpr uint64_t kApartForElections = 0x656c656374656421ULL;
 constexpr uint64_t kApartForTokenFloors = 0x666c6f6f72732121ULL;
 constexpr uint64_t kApartForLogFaults = 0x666f726d61742033ULL;
 constexpr uint64_t kApartForRoutes = 0x726f757465732121ULL;
+constexpr uint64_t kApartForStoredLogs = 0x73746f7265642121ULL;
 constexpr Fault kDrawnApart[] = {
     Fault::kNodeUpgraded,     Fault::kBackupSaved,       Fault::kClusterRestored,
     Fault::kLongCut,          Fault::kConnectionStalled, Fault::kDeathUntold,
@@ -203,39 +205,38 @@ void Swarm::DrawLockKinds(uint64_t seed) {
   has_lock_kinds = random.Chance(1, 3);
 }
 
-// In one of four seeds. Conversions need what an older version does not know.
+// In one of four seeds.
 void Swarm::DrawRevocations(uint64_t seed) {
   Random random(seed ^ kApartForRevocations);
   if (!random.Chance(1, 4)) return;
   DrawRate(&random, Fault::kHoldRevoked, true);
   DrawRate(&random, Fault::kSessionRevoked, random.Chance(1, 2));
-  converts_holds = !begins_as_version_before();
-  has_lock_kinds = has_lock_kinds || converts_holds;
+  converts_holds = has_lock_kinds = true;
   DrawRate(&random, Fault::kHoldFreedNow, random.Chance(1, 2));
 }
 
-// In one of five seeds. An older version does not know who waits for whom.
+// In one of five seeds.
 void Swarm::DrawNests(uint64_t seed) {
   Random random(seed ^ kApartForNests);
-  nests_locks = random.Chance(1, 5) && !begins_as_version_before();
+  nests_locks = random.Chance(1, 5);
 }
 
-// In one of five seeds; no older version takes tickets.
+// In one of five seeds.
 void Swarm::DrawTickets(uint64_t seed) {
   Random random(seed ^ kApartForTickets);
-  DrawRate(&random, Fault::kSessionHandedOver, random.Chance(1, 5) && !begins_as_version_before());
+  DrawRate(&random, Fault::kSessionHandedOver, random.Chance(1, 5));
 }
 
-// In one of four seeds. An older version has neither notices nor values nor watches.
+// In one of four seeds.
 void Swarm::DrawElections(uint64_t seed) {
   Random random(seed ^ kApartForElections);
-  caches_and_elects = random.Chance(1, 4) && !begins_as_version_before();
+  caches_and_elects = random.Chance(1, 4);
 }
 
 // Only seeds with a restore set the wall clocks. In the other seeds, raises are usually refused.
 void Swarm::DrawTokenFloors(uint64_t seed) {
   Random random(seed ^ kApartForTokenFloors);
-  const bool is_on = random.Chance(1, is_restored() ? 1 : 10) && !begins_as_version_before();
+  const bool is_on = random.Chance(1, is_restored() ? 1 : 10);
   DrawRate(&random, Fault::kTokenFloorRaised, is_on);
 }
 
@@ -264,6 +265,13 @@ void Swarm::DrawRoutes(uint64_t seed) {
   Random random(seed ^ kApartForRoutes);
   DrawRate(&random, Fault::kFirewall, random.Chance(1, 5));
   if (random.Chance(1, 4)) balanced_clients = random.Between(1, clients);
+}
+
+// In one of six seeds.
+void Swarm::DrawStoredLog(uint64_t seed) {
+  Random random(seed ^ kApartForStoredLogs);
+  if (!random.Chance(1, 6) || begins_as_version_before()) return;
+  stored_level = static_cast<uint32_t>(random.Between(1, state::kFeatureLevelMin - 1));
 }
 
 Time Swarm::LongestSession() const {
@@ -325,6 +333,7 @@ Swarm Swarm::Draw(Random* random, uint64_t seed) {
   swarm.DrawTokenFloors(seed);
   swarm.DrawLogFaults(seed);
   swarm.DrawRoutes(seed);
+  swarm.DrawStoredLog(seed);
   return swarm;
 }
 

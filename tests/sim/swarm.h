@@ -146,6 +146,9 @@ struct Swarm {
   size_t locks = 3;
   Time duration = 180 * kSeconds;  // of the faulty part
 
+  // If not 0, the cluster starts from a stored log at this feature level (stored_log.h).
+  uint32_t stored_level = 0;
+
   // By fault, see FaultShape; 0: none of that kind in this run.
   std::array<uint64_t, kFaultCount> rates{};
   [[nodiscard]] uint64_t rate(Fault fault) const { return rates[static_cast<size_t>(fault)]; }
@@ -214,6 +217,7 @@ struct Swarm {
   void DrawTokenFloors(uint64_t seed);
   void DrawLogFaults(uint64_t seed);
   void DrawRoutes(uint64_t seed);
+  void DrawStoredLog(uint64_t seed);
 };
 
 }  // namespace lockd::sim
