@@ -78,14 +78,11 @@ nav:
       - reference/jobs.md
       - reference/clients.md
       - reference/operations.md
-      - reference/older-upgrades.md
       - reference/cpp-api.md
       - C++ classes and headers: cpp-reference/files.html
       - reference/protocol.md
       - reference/figures.md
-  - Releases:
-      - Changelog: CHANGELOG.md
-      - upgrade-notes.md
+  - Changelog: CHANGELOG.md
   - Development:
       - Contributing: CONTRIBUTING.md
       - internals/architecture.md
