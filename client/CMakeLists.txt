@@ -47,8 +47,7 @@ target_link_libraries(lockd_client_library
 # SYSTEM, as those of an installed library always are: our headers are not to give warnings that the
 # program has asked for.
 target_include_directories(lockd_client_library SYSTEM INTERFACE
-  $<BUILD_INTERFACE:${LOCKD_CLIENT_INCLUDE_DIR}> $<BUILD_INTERFACE:${LOCKD_SHARED_INCLUDE_DIR}>
-  $<BUILD_INTERFACE:${LOCKD_OLD_INCLUDE_DIR}>)
+  $<BUILD_INTERFACE:${LOCKD_CLIENT_INCLUDE_DIR}> $<BUILD_INTERFACE:${LOCKD_SHARED_INCLUDE_DIR}>)
 
 if(LOCKD_SANITIZE)
   list(JOIN LOCKD_SANITIZE "," sanitizers)

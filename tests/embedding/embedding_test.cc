@@ -123,8 +123,7 @@ TEST_F(Embedding, FindPackage) {
   BuildAndRunAll();
 }
 
-// A program written for version 0.1.0, with the paths of that time.
-TEST_F(Embedding, OldPaths) {
+TEST_F(Embedding, FindPackageAcceptsARequestForAnEarlierRelease) {
   Install(LOCKD_BUILD_DIR, prefix_, {"--component", "client"});
   Configure(LOCKD_SOURCE_DIR "/tests/client/out_of_tree", {"-DCMAKE_PREFIX_PATH=" + prefix_});
   Build();
@@ -132,14 +131,12 @@ TEST_F(Embedding, OldPaths) {
 }
 
 TEST_F(Embedding, PkgConfig) {
-  const std::string with_old_paths = LOCKD_SOURCE_DIR "/tests/client/out_of_tree/main.cc";
   Install(LOCKD_BUILD_DIR, prefix_, {"--component", "client"});
   RunOrFail("/bin/sh",
             {"-ec",
              R"(cd "$1"; flags=$(pkg-config --cflags --libs lockd)
-                "$0" -std=c++20 -fsyntax-only "$2" $flags
                 exec "$0" -std=c++20 -O2 -I. main.cc -o program $flags)",
-             LOCKD_CXX, program_, with_old_paths},
+             LOCKD_CXX, program_},
             {"PKG_CONFIG_PATH=" + prefix_ + "/lib/pkgconfig"});
   RunsAgainstTheNode(program_ + "/program");
 }

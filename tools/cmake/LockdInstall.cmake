@@ -33,8 +33,7 @@ function(lockd_build_first component)
 endfunction()
 
 lockd_build_first(client lockd_client_library)
-target_include_directories(lockd_client_library INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>
-  $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/lockd/old_paths>)
+target_include_directories(lockd_client_library INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 install(TARGETS lockd_client_library EXPORT lockd COMPONENT client)
 
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/lockd)
@@ -65,7 +64,6 @@ foreach(header IN LISTS LOCKD_SHARED_HEADERS)
   install(FILES ${PROJECT_SOURCE_DIR}/protocol/${header} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/lockd/${folder}
     COMPONENT client)
 endforeach()
-install(DIRECTORY ${LOCKD_OLD_INCLUDE_DIR} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/lockd COMPONENT client)
 
 # lockd::testing contains much of the server. A build without the programs installs it only on request.
 set(on_request "")

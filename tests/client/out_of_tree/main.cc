@@ -6,10 +6,10 @@
 #include <string>
 #include <utility>
 
-#include "client/blocking_client.h"
-#include "client/client.h"
-#include "client/fence_gate.h"
-#include "client/lockable.h"
+#include <lockd/blocking_client.h>
+#include <lockd/client.h>
+#include <lockd/fence_gate.h>
+#include <lockd/lockable.h>
 
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
