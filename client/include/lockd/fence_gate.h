@@ -41,9 +41,6 @@
 
 namespace lockd {
 
-// The two modes that version 0.1.0 had.
-enum class FenceMode : uint8_t { kExclusive, kShared };
-
 class FenceGate {
  public:
   FenceGate() = default;
@@ -54,7 +51,7 @@ class FenceGate {
 
   // Whether the request is admitted. `mode`: how its lock is held, also if the request only reads.
   // `fence_floor`: that of the grant; 0 when the request does not carry it.
-  [[nodiscard]] bool Admit(FencingToken token, LockMode mode,
+  [[nodiscard]] bool Admit(FencingToken token, LockMode mode = LockMode::kExclusive,
                            FencingToken fence_floor = FencingToken(0)) {
     if (token.is_zero() || token < std::max(floor_, fence_floor)) return false;
     if (mode == LockMode::kExclusive && token < largest_token_) return false;
@@ -66,13 +63,6 @@ class FenceGate {
     largest_token_ = std::max(largest_token_, token);
     floor_ = std::max(floor_, fence_floor);
     return true;
-  }
-
-  // As in version 0.1.0: a token that was seen as exclusive is refused as a shared one.
-  [[nodiscard]] bool Admit(FencingToken token, FenceMode mode = FenceMode::kExclusive,
-                           FencingToken fence_floor = FencingToken(0)) {
-    if (mode == FenceMode::kExclusive) return Admit(token, LockMode::kExclusive, fence_floor);
-    return token != last_exclusive() && Admit(token, LockMode::kShared, fence_floor);
   }
 
   [[nodiscard]] FencingToken largest_token() const { return largest_token_; }

@@ -28,24 +28,24 @@ TEST(FenceGate, AdmitsTheSameHolderAgainAndRefusesAnOlderOne) {
 TEST(FenceGate, SharedHoldersPassTogetherAfterTheLastExclusiveOne) {
   FenceGate gate;
   EXPECT_TRUE(gate.Admit(FencingToken(5)));
-  EXPECT_TRUE(gate.Admit(FencingToken(8), FenceMode::kShared));
-  EXPECT_TRUE(gate.Admit(FencingToken(6), FenceMode::kShared));
-  EXPECT_FALSE(gate.Admit(FencingToken(5), FenceMode::kShared));
+  EXPECT_TRUE(gate.Admit(FencingToken(8), LockMode::kShared));
+  EXPECT_TRUE(gate.Admit(FencingToken(6), LockMode::kShared));
+  EXPECT_FALSE(gate.Admit(FencingToken(4), LockMode::kShared));
   EXPECT_FALSE(gate.Admit(FencingToken(7)));  // exclusive, below a shared one
   EXPECT_TRUE(gate.Admit(FencingToken(9)));
-  EXPECT_FALSE(gate.Admit(FencingToken(8), FenceMode::kShared));
+  EXPECT_FALSE(gate.Admit(FencingToken(8), LockMode::kShared));
 }
 
 TEST(FenceGate, AnythingBelowTheLargestFloorIsRefused) {
   FenceGate gate;
-  EXPECT_TRUE(gate.Admit(FencingToken(10), FenceMode::kShared, FencingToken(9)));
-  EXPECT_FALSE(gate.Admit(FencingToken(8), FenceMode::kShared));
-  EXPECT_TRUE(gate.Admit(FencingToken(9), FenceMode::kShared));
+  EXPECT_TRUE(gate.Admit(FencingToken(10), LockMode::kShared, FencingToken(9)));
+  EXPECT_FALSE(gate.Admit(FencingToken(8), LockMode::kShared));
+  EXPECT_TRUE(gate.Admit(FencingToken(9), LockMode::kShared));
 }
 
 TEST(FenceGate, ARefusedRequestChangesNothing) {
   FenceGate gate(FencingToken(10), FencingToken(10), FencingToken(0));
-  EXPECT_FALSE(gate.Admit(FencingToken(9), FenceMode::kExclusive, FencingToken(9)));
+  EXPECT_FALSE(gate.Admit(FencingToken(9), LockMode::kExclusive, FencingToken(9)));
   EXPECT_EQ(gate.floor(), FencingToken(0));
   EXPECT_EQ(gate.largest_token(), FencingToken(10));
 }
