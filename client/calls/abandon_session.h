@@ -15,8 +15,7 @@ namespace lockd::internal {
 struct ClientShared;
 
 // Makes the cluster end the session as disconnected after at most `grace`. Uses the options and
-// the credentials of `origin`, which may have come from pipes, but not its loop. Fails below feature
-// level 5.
+// the credentials of `origin`, which may have come from pipes, but not its loop.
 [[nodiscard]] absl::Status AbandonSession(const ClientShared& origin, SessionId session,
                                           const std::string& nonce,
                                           std::chrono::milliseconds grace);

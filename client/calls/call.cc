@@ -107,21 +107,13 @@ std::shared_ptr<CallCancellation> CancellationBy(asio::cancellation_slot slot,
 }
 
 // Only the stamp of the reply is needed, so this reads the settings, which needs no right.
-// Version 0.1.0 lacks that request, but has no policy either, so a list of one session works there.
 Async<uint64_t> ReadCommittedIndex(ClientShared& shared, NodeReader& reader) {
   const pb::GetSettingsRequest request;
   pb::GetSettingsReply reply;
   const absl::Status status =
       co_await ReadMonotonic(shared, reader, {}, Opcode::kGetSettings, request, &reply);
-  if (status.ok()) co_return reply.stamp().applied_index();
-  if (!absl::IsUnimplemented(status)) co_return status;
-  pb::ListSessionsRequest list_request;
-  list_request.set_count_max(1);
-  pb::ListSessionsReply list;
-  const absl::Status listed =
-      co_await ReadMonotonic(shared, reader, {}, Opcode::kListSessions, list_request, &list);
-  if (!listed.ok()) co_return listed;
-  co_return list.stamp().applied_index();
+  if (!status.ok()) co_return status;
+  co_return reply.stamp().applied_index();
 }
 
 asio::awaitable<absl::Status> CheckMayRead(NodeReader& reader, std::string name) {
@@ -129,7 +121,6 @@ asio::awaitable<absl::Status> CheckMayRead(NodeReader& reader, std::string name)
   request.set_name(std::move(name));
   pb::WhoAmIReply reply;
   const absl::Status status = co_await reader.Read(Opcode::kWhoAmI, request, &reply);
-  if (absl::IsUnimplemented(status)) co_return absl::OkStatus();
   if (!status.ok()) co_return status;
   if (!reply.may_read()) co_return absl::PermissionDeniedError("this client may not read the lock");
   if (!reply.limit_message().empty()) co_return absl::ResourceExhaustedError(reply.limit_message());

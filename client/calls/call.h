@@ -140,7 +140,7 @@ boost::asio::awaitable<absl::Status> ReadMonotonic(ClientShared& shared, client:
     ClientShared& shared, client::NodeReader& reader);
 
 // Asks the leader whether it would serve a read of this lock, which is not audited. Returns
-// PermissionDenied or ResourceExhausted if it would not, and OK if the node is too old to tell.
+// PermissionDenied or ResourceExhausted if it would not.
 // Call this before a read that the user has not asked for.
 [[nodiscard]] boost::asio::awaitable<absl::Status> CheckMayRead(client::NodeReader& reader,
                                                                 std::string name);

@@ -99,9 +99,7 @@ class LeaseRequests {
   }
 
   // With a maximum hold, only an attach can tell why the lease was lost.
-  [[nodiscard]] bool can_close_by_nonce() const {
-    return reader_.supports_close_by_nonce() && lease_.max_hold_ms == 0;
-  }
+  [[nodiscard]] bool can_close_by_nonce() const { return lease_.max_hold_ms == 0; }
 
   // NotFound: the lease was lost before.
   AsyncStatus CloseByNonce(LeaseUse use) {

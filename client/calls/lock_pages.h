@@ -30,7 +30,7 @@ class PageTaker {
   // restarts when the client changes nodes.
   virtual absl::Status StartOver() = 0;
 
-  // Returns true if the access policy may have hidden records. Older nodes do not report that.
+  // Returns true if the access policy may have hidden records.
   [[nodiscard]] bool is_filtered() const { return is_filtered_; }
   void MarkFiltered() { is_filtered_ = true; }
 
@@ -70,8 +70,7 @@ auto ReadLockPages(Client& client, std::string prefix, PageTaker<LockRecord>* ta
                                                                     options);
 }
 
-// Like ReadLockPages, but `taker` receives one page with the locks that have the most waiters. A
-// 0.2.0 node cannot select them, so `taker` then receives all locks and has to select them itself.
+// Like ReadLockPages, but `taker` receives one page with the locks that have the most waiters.
 template <typename CompletionToken>
 auto ReadContendedPages(Client& client, PageTaker<LockRecord>* taker, ReadOptions options,
                         CompletionToken&& token) {

@@ -32,13 +32,13 @@ bool IsPush(Opcode opcode) {
          opcode == Opcode::kHoldMarked || opcode == Opcode::kNotLeader || opcode == Opcode::kHello;
 }
 
-}  // namespace
-
 absl::Status OlderVersion(const std::string& address) {
   return absl::UnimplementedError(absl::StrCat(
       address,
       ": this node runs an older version of lockd that does not support the request; upgrade it"));
 }
+
+}  // namespace
 
 NodeReader::NodeReader(const Loop& loop, NodeReaderOptions options)
     : options_(std::move(options)),

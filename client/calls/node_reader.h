@@ -43,9 +43,6 @@ class MessageLite;
 
 namespace lockd::client {
 
-// Unimplemented: the node at this address runs a version of before what it was asked for.
-[[nodiscard]] absl::Status OlderVersion(const std::string& address);
-
 struct NodeReaderOptions : FinderOptions {
   std::chrono::milliseconds timeout{5'000};
   // Stop at the first failure instead of trying until the timeout.
@@ -88,7 +85,6 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   void Reject() { Close(); }
   [[nodiscard]] const std::string& address() const { return address_; }
   [[nodiscard]] NodeId node_id() const { return hello_.node; }
-  [[nodiscard]] bool supports_close_by_nonce() const { return hello_.open_index != 0; }
   // Identifies the node that has produced the last reply, whose stamp has this term. The address
   // alone does not, because it may be that of a load balancer or a relay.
   [[nodiscard]] std::string SourceOf(uint64_t term) const;

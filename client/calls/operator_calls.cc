@@ -7,12 +7,10 @@
 
 #include <lockd/client.h>
 #include "absl/status/statusor.h"
-#include "absl/strings/str_cat.h"
 #include "client/calls/call.h"
 #include "client/calls/token_floor_call.h"
 #include "protocol/base/policy_chunks.h"
 #include "protocol/client_messages.h"
-#include "protocol/error_causes.h"
 #include "protocol/policy_wire.h"
 #include "protocol/view/record_wire.h"
 
@@ -74,14 +72,6 @@ asio::awaitable<absl::Status> StagePolicyChunks(NodeReader& reader, const Policy
     FillPolicy(chunks[number], request.mutable_chunk());
     pb::StagePolicyReply reply;
     const absl::Status status = co_await reader.Read(Opcode::kStagePolicy, request, &reply);
-    if (number == 0 && (absl::IsUnimplemented(status) || absl::IsInvalidArgument(status))) {
-      const absl::Status explained(
-          status.code(),
-          absl::StrCat("the policy is above 32 KiB, or sets connections, requests_per_s or "
-                       "value_bytes: ",
-                       status.message()));
-      co_return explained;
-    }
     if (!status.ok()) co_return status;
     reader.RenewDeadline();
   }
@@ -159,15 +149,7 @@ template struct CallStarter<ChangeSettingsCall, absl::StatusOr<std::vector<Setti
 
 struct GetPolicyCall : ClusterCall {
   static Async<Policy> Run(CallContext& call, ReadOptions options) {
-    const pb::GetPolicyRequest request;
-    pb::GetPolicyReply reply;
-    // Older nodes know only this request. Newer ones refuse it if the policy needs chunks.
-    NodeReader& reader = call.NewReader(ReaderOptionsOf(call.shared(), options));
-    const absl::Status status = co_await reader.Read(Opcode::kGetPolicy, request, &reply);
-    if (status.ok()) co_return PolicyOf(reply.policy());
-    if (!absl::IsInvalidArgument(status)) co_return status;
-    absl::StatusOr<Policy> policy = co_await ReadPolicyChunks(reader);
-    co_return policy;
+    return ReadPolicyChunks(call.NewReader(ReaderOptionsOf(call.shared(), options)));
   }
 };
 template struct CallStarter<GetPolicyCall, absl::StatusOr<Policy>, ReadOptions>;
@@ -198,7 +180,6 @@ struct ChangeMembersCall : ClusterCall {
     pb::ChangeMembersReply reply;
     NodeReader& reader = NewDirectReader(call, options);
     const absl::Status status = co_await reader.Read(Opcode::kChangeMembers, request, &reply);
-    if (IsUnknownMemberAction(status)) co_return client::OlderVersion(reader.address());
     if (!status.ok()) co_return status;
     co_return ToRecord(reply);
   }

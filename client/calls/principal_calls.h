@@ -1,5 +1,5 @@
 // The calls about principals, for lockctl: who the client is, what each principal uses, and ending
-// all sessions of one. Except for PeekLock, they fail with Unimplemented at nodes up to 0.2.0.
+// all sessions of one.
 //
 // Threading: as for the calls of Client.
 #ifndef LOCKD_CLIENT_CALLS_PRINCIPAL_CALLS_H_

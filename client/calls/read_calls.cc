@@ -152,11 +152,7 @@ struct ContendedPagesCall : ReadCall {
                                            ReadOptions options) {
     pb::ListLocksRequest request;
     request.set_most_contended(true);
-    absl::Status status = co_await ReadPages<LockList>(call, request, options, taker);
-    if (!absl::IsInvalidArgument(status)) co_return status;
-    request.Clear();  // The node does not know the field.
-    status = co_await ReadPages<LockList>(call, request, options, taker);
-    co_return status;
+    return ReadPages<LockList>(call, std::move(request), options, taker);
   }
 };
 template struct CallStarter<ContendedPagesCall, absl::Status, PageTaker<LockRecord>*, ReadOptions>;

@@ -125,7 +125,6 @@ class SnapshotDownload {
   }
 
   asio::awaitable<absl::Status> Confirm() {
-    if (!confirms_) co_return absl::OkStatus();
     pb::ReadSnapshotReply reply;
     const absl::Status status = co_await Ask(snapshot_.bytes, &reply);
     co_return status;
@@ -135,30 +134,25 @@ class SnapshotDownload {
   // Reads the chunk at `offset`, or confirms the backup if that is the end.
   asio::awaitable<absl::Status> Ask(uint64_t offset, pb::ReadSnapshotReply* reply) {
     pb::ReadSnapshotRequest request = ToWire(snapshot_, offset);
+    request.set_will_confirm(confirms_);
+    request.set_is_saved(offset == snapshot_.bytes);
     for (;;) {
-      request.set_will_confirm(confirms_);
-      request.set_is_saved(confirms_ && offset == snapshot_.bytes);
       reader_->RenewDeadline();
       const absl::Status status = co_await reader_->Read(Opcode::kReadSnapshot, request, reply);
-      // Nodes up to 0.4.0 reject these fields, and count the download itself.
-      const bool is_old = confirms_ && absl::IsInvalidArgument(status);
       const bool is_missing = status.ok() && reply->result() == pb::READ_SNAPSHOT_RESULT_NO_SUCH;
       // A load balancer may have chosen another node than the one that took the snapshot.
-      if ((is_old || is_missing) && reader_->node_id() != snapshot_.node_id &&
-          ++redials_ <= kSnapshotRedialsMax) {
-        reader_->Reject();
-      } else if (is_old && !request.is_saved()) {
-        confirms_ = false;
-      } else {
+      if (!is_missing || reader_->node_id() == snapshot_.node_id ||
+          ++redials_ > kSnapshotRedialsMax) {
         co_return status;
       }
+      reader_->Reject();
     }
   }
 
   const client::Loop& loop_;
   const SnapshotRecord snapshot_;
   NodeReader* reader_;
-  bool confirms_;
+  const bool confirms_;
   int redials_ = 0;
 };
 

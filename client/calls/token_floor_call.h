@@ -17,8 +17,7 @@ struct RaiseTokenFloorCall;
 
 // void(absl::StatusOr<FencingToken>). Makes all later tokens of the cluster greater than `token`.
 // Returns the floor: no token so far is greater, and every later one is. Fails with InvalidArgument
-// below feature level 3 or if `token` is ahead of the leader's clock, and with Unimplemented at
-// nodes up to 0.2.0.
+// if `token` is ahead of the leader's clock.
 template <typename CompletionToken>
 auto RaiseTokenFloor(Client& client, FencingToken token, ReadOptions options,
                      CompletionToken&& completion) {

@@ -114,7 +114,6 @@ asio::awaitable<absl::Status> WatchCore::ReadPage(std::shared_ptr<NodeReader> le
   const pb::ListLocksRequest request = progress_.PageRequest();
   pb::ListLocksReply reply;
   const absl::Status status = co_await leader->Read(Opcode::kListLocks, request, &reply);
-  if (absl::IsInvalidArgument(status) && progress_.OnPageRefused()) co_return absl::OkStatus();
   if (!status.ok()) co_return status;
   const std::string source = leader->SourceOf(reply.stamp().term());
   const bool is_same_node = request.cursor() == 0 || source == page_from_;

@@ -39,7 +39,7 @@ pb::GetLockRequest WatchProgress::LockRequest() const {
 void WatchProgress::OnLock(const pb::GetLockReply& reply) {
   after_index_ = reply.stamp().applied_index();
   const LockRecord lock = ToRecord(reply, false);
-  if (can_list_holds_ && lock.holds > lock.holders.size()) {
+  if (lock.holds > lock.holders.size()) {
     is_paging_ = true;
     return;
   }
@@ -51,7 +51,7 @@ pb::ListLocksRequest WatchProgress::PageRequest() const {
   pb::ListLocksRequest request;
   request.set_prefix(is_paging_ ? options_.name : options_.prefix);
   request.set_whole_name(is_paging_);
-  request.set_each_hold(can_list_holds_);
+  request.set_each_hold(true);
   request.set_cursor(cursor_);
   request.set_count_max(kPageLocksMax);
   return request;
@@ -70,12 +70,6 @@ void WatchProgress::OnPage(const pb::ListLocksReply& reply) {
                    [](const LockEvent& a, const LockEvent& b) { return a.token < b.token; });
   EmitCollected();
   if (cursor_ == 0) EndState();
-}
-
-bool WatchProgress::OnPageRefused() {
-  if (!std::exchange(can_list_holds_, false)) return false;
-  StartOver();
-  return true;
 }
 
 void WatchProgress::CollectHolds(const LockRecord& lock) {
@@ -108,7 +102,6 @@ void WatchProgress::EndState() {
   }
   if (!events_.empty()) events_.back().ends_entry = true;
   needs_state_ = has_gap_ = is_state_begun_ = is_paging_ = false;
-  can_list_holds_ = true;
   after_events_ = 0;
   cursor_ = 0;
   nodes_without_ = 0;

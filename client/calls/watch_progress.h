@@ -43,10 +43,6 @@ class WatchProgress {
   // A cursor is valid only at the node that returned it. If the node changes, call StartOver.
   [[nodiscard]] pb::ListLocksRequest PageRequest() const;
   void OnPage(const pb::ListLocksReply& reply);
-  // Handles an InvalidArgument for PageRequest. Nodes up to version 0.2.0 cannot list each hold, so
-  // the state is read again with the requests that they support. Returns false if the refused
-  // request was already one of those.
-  [[nodiscard]] bool OnPageRefused();
   void StartOver();
 
   // ---- The events after the state
@@ -75,7 +71,6 @@ class WatchProgress {
   bool is_state_begun_ = false;  // an event with `starts_over` has been emitted
   uint64_t cursor_ = 0;          // of the next page
   bool is_paging_ = false;       // the watched lock has more holds than its record lists
-  bool can_list_holds_ = true;   // false until the end of this state if a node has refused that
 
   uint64_t after_index_;
   ClusterId expected_cluster_;  // zero if there is none, or once it has been checked

@@ -12,9 +12,7 @@
 //
 // In the state, a watch of one name lists the oldest hold first; a watch of a prefix has no order.
 // A large state is read in several steps, so the first changes may already be part of it: a grant
-// may repeat a hold, and a release may name a hold that was not listed. If the leader runs version
-// 0.2.0, the state has at most 100 holds of a name, and for a prefix only the oldest hold of each
-// lock.
+// may repeat a hold, and a release may name a hold that was not listed.
 //
 // The nodes keep about the last 100,000 events. If a watch falls further behind, or `after_index`
 // is older than that, the stream starts again with the current state.

@@ -297,8 +297,8 @@ TEST(Rim, SettingsAreReadAndChanged) {
   RunToEnd(context, ChangeTheSettings(client));
 }
 
-// What lockd 0.1.0 says to requests that came later.
-void AnswerAsBefore(const FrameView& frame, std::string* answers) {
+// Answers as a node does that knows no request.
+void AnswerWithoutRequests(const FrameView& frame, std::string* answers) {
   FrameHeader header = frame.header;
   header.flags = kFlagReply;
   if (header.opcode == Opcode::kHello) {
@@ -308,35 +308,16 @@ void AnswerAsBefore(const FrameView& frame, std::string* answers) {
     hello.set_node_id(1);
     hello.mutable_leader()->set_node_id(1);
     AppendFrame(*answers, header, hello);
-  } else if (header.opcode == Opcode::kListSessions) {
-    pb::ListSessionsReply list;
-    list.mutable_stamp()->set_applied_index(7);
-    AppendFrame(*answers, header, list);
-  } else if (header.opcode == Opcode::kTakeSnapshot) {
-    pb::TakeSnapshotRequest request;
-    (void)request.ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size()));
-    header.flags |= kFlagError;
-    pb::Error error;
-    error.set_code(pb::ERROR_CODE_INVALID_ARGUMENT);
-    error.set_message("asked for index " + std::to_string(request.index()));
-    AppendFrame(*answers, header, error);
-  } else if (header.opcode == Opcode::kChangeMembers) {
-    header.flags |= kFlagError;
-    pb::Error error;
-    error.set_code(pb::ERROR_CODE_INVALID_ARGUMENT);
-    error.set_message("action is none of add, remove and promote");
-    AppendFrame(*answers, header, error);
   } else {
     pb::Reason reason;
     reason.set_code(pb::ERROR_CODE_PROTOCOL);
-    reason.set_message("opcode " + std::to_string(static_cast<int>(header.opcode)) +
-                       " is no request of the client port");
+    reason.set_cause(pb::ERROR_CAUSE_UNKNOWN_OPCODE);
     AppendFrame(*answers, {.opcode = Opcode::kReason, .flags = 0, .group = {}, .request_id = 0},
                 reason);
   }
 }
 
-asio::awaitable<void> ServeAsBefore(asio::ip::tcp::socket socket) {
+asio::awaitable<void> ServeWithoutRequests(asio::ip::tcp::socket socket) {
   FrameDecoder decoder(kClientFrameBytesMax);
   std::array<char, 4'096> buffer;
   for (;;) {
@@ -344,15 +325,17 @@ asio::awaitable<void> ServeAsBefore(asio::ip::tcp::socket socket) {
     decoder.Feed(absl::string_view(buffer.data(), count));
     std::string answers;
     FrameView frame;
-    while (decoder.Next(&frame) == FrameDecoder::Result::kFrame) AnswerAsBefore(frame, &answers);
+    while (decoder.Next(&frame) == FrameDecoder::Result::kFrame)
+      AnswerWithoutRequests(frame, &answers);
     co_await asio::async_write(socket, asio::buffer(answers), use_awaitable);
   }
 }
 
-asio::awaitable<void> AcceptAsBefore(asio::ip::tcp::acceptor& acceptor) {
+asio::awaitable<void> AcceptWithoutRequests(asio::ip::tcp::acceptor& acceptor) {
   for (;;) {
     asio::ip::tcp::socket socket = co_await acceptor.async_accept(use_awaitable);
-    asio::co_spawn(acceptor.get_executor(), ServeAsBefore(std::move(socket)), asio::detached);
+    asio::co_spawn(acceptor.get_executor(), ServeWithoutRequests(std::move(socket)),
+                   asio::detached);
   }
 }
 
@@ -371,28 +354,13 @@ asio::awaitable<void> AskForNews(Client& client) {
   }
 }
 
-TEST(Rim, AnOlderNodeIsNamedAsSuchAtOnce) {
+TEST(Rim, ANodeThatDoesNotKnowARequestIsNamedAtOnce) {
   asio::io_context context;
   asio::ip::tcp::acceptor acceptor(context, {asio::ip::address_v4::loopback(), 0});
-  asio::co_spawn(context, AcceptAsBefore(acceptor), asio::detached);
+  asio::co_spawn(context, AcceptWithoutRequests(acceptor), asio::detached);
   Client client(context,
                 {.endpoints = {"127.0.0.1:" + std::to_string(acceptor.local_endpoint().port())}});
   RunToEnd(context, AskForNews(client));
-}
-
-TEST(Rim, AnOlderNodeIsAskedForASnapshotWithItsCommittedIndex) {
-  asio::io_context context;
-  asio::ip::tcp::acceptor acceptor(context, {asio::ip::address_v4::loopback(), 0});
-  asio::co_spawn(context, AcceptAsBefore(acceptor), asio::detached);
-  const std::string endpoint = "127.0.0.1:" + std::to_string(acceptor.local_endpoint().port());
-  Client client(context, {.endpoints = {endpoint}});
-  absl::Status status;
-  client.TakeSnapshot(endpoint, {.timeout = 1h}, [&](const absl::StatusOr<SnapshotRecord>& taken) {
-    status = taken.status();
-    context.stop();
-  });
-  context.run();
-  EXPECT_EQ(status.message(), "asked for index 7");
 }
 
 asio::awaitable<void> CopyTheState(Client& client, std::string endpoint, LoopbackNode& node) {

@@ -157,25 +157,6 @@ TEST(WatchProgress, DropsCollectedHoldsWhenThePagingRestarts) {
   EXPECT_THAT(TakeTokens(&watch), ElementsAre(0)) << "the lock has become free";
 }
 
-TEST(WatchProgress, UsesOlderRequestsIfANodeCannotListHolds) {
-  WatchProgress one({.name = "a"}, 1);
-  one.OnLock(LockWith({5, 7}, 3));
-  ASSERT_TRUE(one.OnPageRefused());
-  ASSERT_TRUE(one.needs_lock_record());
-  one.OnLock(LockWith({5, 7}, 3));
-  EXPECT_THAT(TakeTokens(&one), ElementsAre(5, 7));
-
-  WatchProgress all({.prefix = "a"}, 1);
-  EXPECT_TRUE(all.PageRequest().each_hold());
-  ASSERT_TRUE(all.OnPageRefused());
-  EXPECT_FALSE(all.PageRequest().each_hold() || all.PageRequest().whole_name());
-  EXPECT_FALSE(all.OnPageRefused()) << "the request is invalid for another reason";
-  all.OnPage(PageOf(40, {}));
-  EXPECT_FALSE(all.has_event());
-  all.StartOver();
-  EXPECT_TRUE(all.PageRequest().each_hold()) << "the node may have been upgraded";
-}
-
 TEST(WatchProgress, AListThatIsReadAnewSaysSo) {
   WatchProgress watch({.prefix = ""}, 1);
   watch.OnPage(PageOf(40, {"a"}, 9));
