@@ -57,15 +57,8 @@ Json EndToJson(const EndRecord& end) {
 
 }  // namespace
 
-// An older server does not send `holders`, only the top-level fields.
 HoldRecord FirstHold(const LockRecord& lock) {
-  if (!lock.holders.empty()) return lock.holders.front();
-  return {.session_id = lock.session_id,
-          .owner_id = lock.owner_id,
-          .token = lock.token,
-          .timestamp = lock.timestamp,
-          .expiration_time = lock.expiration_time,
-          .value = {}};
+  return lock.holders.empty() ? HoldRecord() : lock.holders.front();
 }
 
 const char* StateOf(const HoldRecord& hold) {
@@ -82,12 +75,7 @@ uint64_t PermitsListed(const LockRecord& lock) {
 
 const char* StatusOf(const LockRecord& lock) {
   if (!lock.held) return "free";
-  if (lock.is_delayed) return "delayed";
-  // An older node reports only the states of the holds.
-  const bool is_delayed = !lock.holders.empty() && lock.holds == lock.holders.size() &&
-                          std::all_of(lock.holders.begin(), lock.holders.end(),
-                                      [](const auto& h) { return h.is_closed || h.is_restored; });
-  return is_delayed ? "delayed" : "held";
+  return lock.is_delayed ? "delayed" : "held";
 }
 
 Json ToJson(const LockRecord& lock) {

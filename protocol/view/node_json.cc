@@ -1,6 +1,5 @@
 #include "protocol/view/node_json.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -64,27 +63,8 @@ Json ToJson(const NodeStatus& node) {
     json["members"].push_back(std::move(shown));
   }
   json["problems"] = Json::array();
-  for (const NodeProblem& problem : ProblemsOf(node)) json["problems"].push_back(ToJson(problem));
+  for (const NodeProblem& problem : node.problems) json["problems"].push_back(ToJson(problem));
   return json;
-}
-
-std::vector<NodeProblem> ProblemsOf(const NodeStatus& node) {
-  // A newer node reports at least that it is alive itself, or why it has no members.
-  const bool reports_problems =
-      !node.problems.empty() ||
-      std::any_of(node.members.begin(), node.members.end(),
-                  [](const MemberRecord& member) { return member.liveness != Liveness::kUnknown; });
-  if (reports_problems) return node.problems;
-  std::vector<NodeProblem> problems;
-  if (node.digest_alarms > 0) {
-    problems.push_back({"states_differ", "the nodes had different states, and no majority agreed"});
-  }
-  if (node.disk_is_low) {
-    problems.push_back({"disk_low",
-                        "disk space is low; as the leader, this node refuses new sessions and "
-                        "acquires"});
-  }
-  return problems;
 }
 
 NodeHealth HealthOf(const NodeStatus& node) {

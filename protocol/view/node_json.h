@@ -6,7 +6,6 @@
 #define LOCKD_PROTOCOL_VIEW_NODE_JSON_H_
 
 #include <string>
-#include <vector>
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -20,10 +19,6 @@ namespace lockd {
 [[nodiscard]] nlohmann::ordered_json ToJson(const NodeStatus& node);
 
 [[nodiscard]] const char* RoleName(MemberRole role);
-
-// Returns the node's problems. For a node of version 0.2.0 or older, which reports none, returns
-// those that its status implies.
-[[nodiscard]] std::vector<NodeProblem> ProblemsOf(const NodeStatus& node);
 
 struct NodeHealth {
   bool is_serving = false;  // the node is the leader or follows one, and is not unusable

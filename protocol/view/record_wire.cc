@@ -64,8 +64,6 @@ absl::StatusOr<ChangeMembersStatus> ToStatus(client::pb::ChangeMembersResult res
 
 absl::StatusOr<MemberRole> ToRole(client::pb::MemberRole role) {
   switch (role) {
-    // A server from before there were roles has only voters.
-    case client::pb::MEMBER_ROLE_UNSPECIFIED:
     case client::pb::MEMBER_ROLE_VOTER:
       return MemberRole::kVoter;
     case client::pb::MEMBER_ROLE_LEARNER:
@@ -118,7 +116,7 @@ std::optional<LockEventKind> ToKind(client::pb::LockEventKind kind) {
 
 std::vector<HoldRecord> HoldersOf(const client::pb::LockRecord& lock) {
   std::vector<HoldRecord> holders;
-  holders.reserve(static_cast<size_t>(lock.holds_size()) + 1);
+  holders.reserve(static_cast<size_t>(lock.holds_size()));
   for (const client::pb::HoldRecord& hold : lock.holds()) {
     holders.push_back({.session_id = SessionId(hold.session_id()),
                        .owner_id = hold.owner_id(),
@@ -133,15 +131,6 @@ std::vector<HoldRecord> HoldersOf(const client::pb::LockRecord& lock) {
                        .is_revoked = hold.is_revoked(),
                        .of = hold.of(),
                        .is_restored = hold.is_restored()});
-  }
-  if (holders.empty() && lock.status() == client::pb::LOCK_STATUS_HELD) {
-    // A server that knows no others.
-    holders.push_back({.session_id = SessionId(lock.session_id()),
-                       .owner_id = lock.owner_id(),
-                       .token = FencingToken(lock.token()),
-                       .timestamp = lock.timestamp(),
-                       .expiration_time = lock.expiration_time(),
-                       .value = {}});
   }
   return holders;
 }

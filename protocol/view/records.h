@@ -41,7 +41,7 @@ struct HoldRecord {
   // An operator has ended it. Others get the lock when its owner has confirmed that, and at
   // `expiration_time` at the latest.
   bool is_revoked = false;
-  // The limit that the holder gave with `permits`. Zero if the node is too old to report it.
+  // The limit that the holder gave with `permits`.
   uint64_t of = 0;
   // A restore has ended its session, and it blocks the lock until `expiration_time`. It also counts as revoked.
   bool is_restored = false;
@@ -96,7 +96,7 @@ struct LockRecord {
   std::vector<EndRecord> last_ends{};
   uint64_t last_ends_after_index = 0;
   // Whether all holds have ended, but a delay or a restore still blocks the name. `held` is then
-  // true too. Nodes before 0.7.0 do not report it.
+  // true too.
   bool is_delayed = false;
 };
 
@@ -144,7 +144,7 @@ struct SessionRecord {
   uint64_t epoch = 0;
   uint64_t applied_index = 0;  // read from the state after this log entry
   Age age;
-  std::string principal{};  // empty from nodes up to version 0.2.0
+  std::string principal{};
   // These describe the session's connection, which only the leader knows. `address` is also empty
   // if the session belongs to another principal and the caller lacks the right `policy`.
   std::string address{};
@@ -160,7 +160,7 @@ enum class MemberRole : uint8_t {
 };
 
 enum class Liveness : uint8_t {
-  kUnknown,  // the node has no recent evidence, or is too old to report it
+  kUnknown,  // the node has no recent evidence
   kUp,
   kDown,  // dead, frozen, or unreachable from the node or its leader
 };

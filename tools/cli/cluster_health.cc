@@ -91,9 +91,9 @@ std::vector<ReportedProblem> ProblemsOf(const std::vector<NodeReport>& reports) 
   std::vector<ReportedProblem> problems;
   for (const NodeReport& report : reports) {
     if (!report.status.ok()) continue;
-    for (NodeProblem& problem : ProblemsOf(*report.status)) {
+    for (const NodeProblem& problem : report.status->problems) {
       if (IsOfCluster(problem) && &*report.status != best) continue;
-      problems.push_back({report.status->node_id, std::move(problem)});
+      problems.push_back({report.status->node_id, problem});
     }
   }
   return problems;
@@ -200,9 +200,9 @@ Health HealthOf(const NodeReport& node) {
   health.leader_id = node.status->leader_id;
   health.is_serving = known.is_serving;
   health.verdict = known.verdict;
-  for (NodeProblem& problem : ProblemsOf(*node.status)) {
+  for (const NodeProblem& problem : node.status->problems) {
     const bool is_in_verdict = absl::StrContains(health.verdict, problem.message);
-    health.problems.push_back({node.status->node_id, std::move(problem), is_in_verdict});
+    health.problems.push_back({node.status->node_id, problem, is_in_verdict});
   }
   return health;
 }
@@ -218,20 +218,12 @@ HealthCheck CheckHealth(const ClientOptions& client_options, const ReadOptions& 
         (has_read || std::none_of(reports->begin(), reports->end(), KnowsLeader)))
       context.stop();
   };
-  const auto on_read = [&](const auto& answer) {
-    read = answer.status();
-    has_read = true;
-    stop_when_known();
-  };
-  // Reads the settings, because a policy may deny reading a lock. Nodes of version 0.1.0 do not
-  // support that request, so the fallback reads a lock.
+  // Reads the settings, because a policy may deny reading a lock.
   const ReadOptions of_leader{.stale = false, .timeout = options.timeout};
   client.GetSettings(of_leader, [&](const absl::StatusOr<std::vector<Setting>>& settings) {
-    if (absl::IsUnimplemented(settings.status())) {
-      client.GetLock("health", of_leader, on_read);
-    } else {
-      on_read(settings);
-    }
+    read = settings.status();
+    has_read = true;
+    stop_when_known();
   });
   CollectStatus(client, options, [&](std::vector<NodeReport> collected) {
     reports = std::move(collected);

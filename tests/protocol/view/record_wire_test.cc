@@ -256,7 +256,7 @@ TEST(RecordWire, AMetricIsFoundWhereverTheReplyHasIt) {
   client::pb::StatusReply status;
   status.mutable_stamp()->set_term(3);
   FillMetrics(values, &status);
-  EXPECT_EQ(status.rss_bytes(), 5u) << "released clients look for it there";
+  EXPECT_EQ(status.rss_bytes(), 5u) << "clients look for it there";
   client::pb::MetricReading& later = *status.add_metrics();
   later.set_name("later_things");
   later.set_value(7);

@@ -118,15 +118,6 @@ TEST(ClusterHealth, AProblemOfTheWholeClusterIsShownOnce) {
             "healthy: node 2 leads, 3 of 3 voters are up; limit_near on node 2 (9 of 10)");
 }
 
-TEST(ClusterHealth, TheProblemsOfAnOlderNodeAreDerivedFromItsStatus) {
-  NodeReport old = Answer(1, "leader", 1);
-  old.status->disk_is_low = true;
-  old.status->digest_alarms = 1;
-  EXPECT_TRUE(HealthOf(old).is_serving);
-  EXPECT_THAT(HealthOf(old).ToString(), HasSubstr("; states_differ on node 1 ("));
-  EXPECT_THAT(HealthOf(old).ToString(), HasSubstr("; disk_low on node 1 ("));
-}
-
 TEST(ClusterHealth, NobodyAnswers) {
   const Health health =
       HealthOf({{"10.0.0.9:1", NodeId(0), absl::UnavailableError("refused")}}, Refused());

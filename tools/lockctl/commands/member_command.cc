@@ -97,43 +97,7 @@ int ListMembers(const Arguments& arguments) {
   return kExitOk;
 }
 
-// A leader of version 0.2.0 or older accepts a removal that leaves the remaining voters without a
-// majority. Such a leader reports no liveness, so this counts the voters that reply to lockctl.
-absl::Status CheckRemoval(const Arguments& arguments, NodeId removed) {
-  ReadOptions options = arguments.read;
-  options.timeout = std::chrono::seconds(1);  // Dead nodes are expected here.
-  const auto reports = Await<std::vector<cli::NodeReport>>(
-      arguments,
-      [&](Client& client, auto done) { cli::CollectStatus(client, options, std::move(done)); });
-  const NodeStatus* const leader = cli::BestInformed(reports);
-  if (leader == nullptr || leader->role != "leader") return absl::OkStatus();
-  bool is_voter = false;
-  size_t remaining = 0;
-  std::vector<std::string> down;
-  for (const MemberRecord& member : leader->members) {
-    if (member.liveness != Liveness::kUnknown) return absl::OkStatus();  // The leader checks.
-    if (member.role != MemberRole::kVoter) continue;
-    if (member.node_id == removed) {
-      is_voter = true;
-      continue;
-    }
-    ++remaining;
-    const bool is_up = std::any_of(reports.begin(), reports.end(), [&](const auto& report) {
-      return report.node_id == member.node_id && report.status.ok();
-    });
-    if (!is_up) down.push_back(absl::StrCat("node ", member.node_id));
-  }
-  if (!is_voter || down.empty() || 2 * down.size() < remaining) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      absl::StrCat("removing node ", removed, " would leave the cluster without a majority; first ",
-                   "start or remove the members that are down: ", absl::StrJoin(down, ", ")));
-}
-
 int ChangeMembers(const Arguments& arguments, const MemberChange& change) {
-  if (change.action == MemberAction::kRemove) {
-    const absl::Status status = CheckRemoval(arguments, change.node_id);
-    if (!status.ok()) return Report(arguments, status);
-  }
   const auto record =
       Await<absl::StatusOr<ChangeMembersRecord>>(arguments, [&](Client& client, auto done) {
         client.ChangeMembers(change, arguments.read, std::move(done));

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <iostream>
-#include <limits>
 #include <utility>
 #include <vector>
 
@@ -65,7 +64,7 @@ int EndList(const Arguments& arguments, const absl::Status& status, PrintedList<
 }
 
 int ShowMostContended(const Arguments& arguments) {
-  ContendedLocks contended(std::numeric_limits<size_t>::max());
+  ContendedLocks contended;
   const auto status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
     ReadContendedPages(client, &contended, arguments.read, std::move(done));
   });

@@ -28,8 +28,7 @@ constexpr char kTopAbout[] =
     "--json, or if stdout is not a terminal, it measures once and exits.\n\n"
     "ENTRIES/S is the rate at which the node applies log entries, and one entry can contain many "
     "requests. CPU is a percentage of one core. The locks are the 20 most contended of all that "
-    "you may read. If a 0.2.0 node replies, only the first 50,000 locks are examined, and the "
-    "output says so.";
+    "you may read.";
 
 constexpr size_t kUsualLines = 24;
 

@@ -33,10 +33,6 @@ std::vector<HoldId> HoldsAround() {
 std::set<SessionId> SessionsAround() {
   std::set<SessionId> sessions;
   for (const HoldId& hold : HoldsAround()) sessions.insert(SessionId(hold.session_id));
-  // Version 0.1.0 sets only this variable.
-  const char* const nearest = std::getenv(kEnvSession);
-  uint64_t id = 0;
-  if (nearest != nullptr && absl::SimpleAtoi(nearest, &id)) sessions.insert(SessionId(id));
   return sessions;
 }
 

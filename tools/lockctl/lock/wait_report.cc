@@ -84,10 +84,9 @@ std::vector<Claim> Ascending(std::vector<Claim> claims) {
 }
 
 // Returns the index of the first claim whose name an enclosing lockctl holds, or nullopt if there
-// is none. LOCKD_LOCKS has one name on each line; older versions of lockctl set only LOCKD_LOCK.
+// is none. LOCKD_LOCKS has one name on each line.
 std::optional<size_t> FindLockedAround(const std::vector<Claim>& claims) {
-  std::vector<std::string> around = absl::StrSplit(Environment(kEnvLocks), '\n');
-  around.push_back(Environment(kEnvLock));
+  const std::vector<std::string> around = absl::StrSplit(Environment(kEnvLocks), '\n');
   for (size_t i = 0; i < claims.size(); ++i) {
     const std::string name = EscapeName(claims[i].name);
     if (std::find(around.begin(), around.end(), name) != around.end()) return i;
@@ -144,8 +143,7 @@ void WaitReport::Ask() {
 
 ReadOptions WaitReport::OptionsOfRead() const {
   // The queue shows which of several names is blocked, and NestedWait::kBehindWaiter. An exclusive
-  // request for one name needs neither, because any enclosing hold blocks it directly. This also
-  // suits nodes of version 0.1.0, which accept only such requests and refuse to list the queue.
+  // request for one name needs neither, because any enclosing hold blocks it directly.
   const bool needs_queue = claims_.size() > 1 ||
                            (!sessions_around_.empty() && claims_[at_].mode != LockMode::kExclusive);
   return {.timeout = kReportTimeout, .queue_max = needs_queue ? kQueueRead : 0};

@@ -159,10 +159,6 @@ template class PrintedList<SessionRecord>;
 absl::Status PrincipalFilter::Add(std::vector<SessionRecord> page) {
   if (is_filtered()) next_->MarkFiltered();
   if (principal_.empty()) return next_->Add(std::move(page));
-  if (!page.empty() && page.front().principal.empty()) {
-    return absl::UnimplementedError(
-        "the node runs an older version of lockd that does not report principals; upgrade it");
-  }
   std::erase_if(page,
                 [this](const SessionRecord& session) { return session.principal != principal_; });
   return next_->Add(std::move(page));

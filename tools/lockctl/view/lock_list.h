@@ -65,7 +65,6 @@ class PrincipalFilter final : public PageTaker<SessionRecord> {
   PrincipalFilter(std::string principal, PageTaker<SessionRecord>* next)
       : principal_(std::move(principal)), next_(next) {}
 
-  // Returns Unimplemented if the node does not report principals.
   absl::Status Add(std::vector<SessionRecord> page) override;
   absl::Status StartOver() override { return next_->StartOver(); }
 

@@ -82,28 +82,19 @@ std::string FirstLines(const std::string& text, size_t lines_max) {
 }  // namespace
 
 absl::Status ContendedLocks::Add(std::vector<LockRecord> page) {
-  read_ += page.size();
   std::move(page.begin(), page.end(), std::back_inserter(locks_));
   KeepMostContended(kKept, &locks_);
-  return is_partial() ? absl::CancelledError("enough") : absl::OkStatus();
+  return absl::OkStatus();
 }
 
 absl::Status ContendedLocks::StartOver() {
   locks_.clear();
-  read_ = 0;
   return absl::OkStatus();
 }
 
-void ContendedLocks::Finish(const absl::Status& status) {
-  if (read_ < read_max_) failure_ = status;  // Otherwise Add has cancelled the call.
-}
-
 std::string ContendedLocks::Caveat() const {
-  if (!failure_.ok()) {
-    return absl::StrCat("cannot read the locks: ", EscapeName(failure_.message()), "\n");
-  }
   if (!is_partial()) return "";
-  return absl::StrCat("partial: the node runs 0.2.0, so only ", read_, " locks were examined\n");
+  return absl::StrCat("cannot read the locks: ", EscapeName(failure_.message()), "\n");
 }
 
 Json ToJson(const ContendedLocks& contended) {

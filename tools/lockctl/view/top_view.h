@@ -19,31 +19,23 @@
 
 namespace lockd::lockctl {
 
-// Keeps the locks with the most waiters out of a list of any length.
+// Keeps the locks with the most waiters.
 class ContendedLocks final : public PageTaker<LockRecord> {
  public:
   static constexpr size_t kKept = 20;
-  // A 0.2.0 node sends all locks. Reading stops after this many, because listing millions on each
-  // refresh would load the node.
-  static constexpr size_t kReadMax = 50'000;
-
-  ContendedLocks() = default;
-  explicit ContendedLocks(size_t read_max) : read_max_(read_max) {}
 
   absl::Status Add(std::vector<LockRecord> page) override;
   absl::Status StartOver() override;
   // Takes the result of the call that delivered the pages.
-  void Finish(const absl::Status& status);
+  void Finish(const absl::Status& status) { failure_ = status; }
 
   [[nodiscard]] const std::vector<LockRecord>& locks() const { return locks_; }
-  [[nodiscard]] bool is_partial() const { return read_ >= read_max_ || !failure_.ok(); }
+  [[nodiscard]] bool is_partial() const { return !failure_.ok(); }
   // Returns a line that explains why the list is partial, or "" if it is complete.
   [[nodiscard]] std::string Caveat() const;
 
  private:
   std::vector<LockRecord> locks_;  // Only locks with waiters, the most contended first.
-  size_t read_ = 0;
-  size_t read_max_ = kReadMax;
   absl::Status failure_;
 };
 

@@ -170,7 +170,7 @@ TEST(LockView, ALockIsDelayedWhenNobodyHasItAnyMore) {
   LockRecord lock = LockWith({HoldOf(7, LockMode::kShared), HoldOf(8, LockMode::kShared)});
   lock.holders[0].is_closed = true;
   EXPECT_STREQ(StatusOf(lock), "held");
-  lock.holders[1].is_closed = true;
+  lock.holders[1].is_closed = lock.is_delayed = true;
   EXPECT_STREQ(StatusOf(lock), "delayed");
   EXPECT_EQ(ToJson(lock)["holders"][0]["state"], "delayed");
   EXPECT_THAT(ToText(lock),

@@ -74,14 +74,6 @@ TEST(ContendedLocks, ShowsNoHolderWhileAHandOverIsDeferred) {
   EXPECT_TRUE(ToJson(locks)[0]["owner_id"].is_null());
 }
 
-TEST(ContendedLocks, StopsReadingAVeryLongList) {
-  ContendedLocks locks;
-  EXPECT_FALSE(locks.Add(std::vector<LockRecord>(ContendedLocks::kReadMax)).ok());
-  locks.Finish(absl::CancelledError("enough"));
-  EXPECT_TRUE(locks.is_partial());
-  EXPECT_EQ(ToText(locks), "partial: the node runs 0.2.0, so only 50000 locks were examined\n");
-}
-
 TEST(ContendedLocks, AFailedReadIsNotShownAsAnEmptyList) {
   TopView view;
   view.now.contended.Finish(absl::DeadlineExceededError("timed out"));
