@@ -32,7 +32,7 @@ SessionLinks::SessionLinks(const Loop& loop, SessionFsm& session, Owner& owner, 
   if (loop.tls == nullptr) return;
   review_at_ = LocalTime();
   const std::shared_ptr<KeptConnections> kept = loop.kept.lock();
-  if (kept != nullptr && !session.config().has_standbys) probed_ = std::exchange(kept->offered, {});
+  if (kept != nullptr) probed_ = std::exchange(kept->offered, {});
 }
 
 SessionLinks::~SessionLinks() {

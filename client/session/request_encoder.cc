@@ -92,16 +92,6 @@ class PlainRequest {
   uint8_t* end_ = bytes_.data();
 };
 
-pb::ClientHello BareHello(uint64_t features, ClusterId cluster_id) {
-  pb::ClientHello hello;
-  hello.set_magic(kClientMagic);
-  hello.set_version_min(kProtocolVersionMin);
-  hello.set_version_max(kProtocolVersionMax);
-  hello.set_features(features);
-  hello.set_cluster_id(cluster_id.value());
-  return hello;
-}
-
 }  // namespace
 
 std::string RequestEncoder::LeaderPoll() {
@@ -110,18 +100,16 @@ std::string RequestEncoder::LeaderPoll() {
   return bytes;
 }
 
-std::string RequestEncoder::StandbyHello(ClusterId cluster_id) {
-  std::string bytes;
-  AppendFrame(bytes, Header(Opcode::kHello, 0), BareHello(kClientFeatureStandby, cluster_id));
-  return bytes;
-}
-
 void RequestEncoder::Hello(std::string& to, const Greeting& greeting, uint64_t cluster_id,
                            absl::string_view access_token, bool wants_relay) {
-  pb::ClientHello hello = BareHello(
+  pb::ClientHello hello;
+  hello.set_magic(kClientMagic);
+  hello.set_version_min(kProtocolVersionMin);
+  hello.set_version_max(kProtocolVersionMax);
+  hello.set_features(
       kClientFeatureMarks | kClientFeatureDenials |
-          (wants_relay ? kClientFeatureRelay | kClientFeatureLeaderPoll | kClientFeatureSpare : 0),
-      ClusterId(cluster_id));
+      (wants_relay ? kClientFeatureRelay | kClientFeatureLeaderPoll | kClientFeatureSpare : 0));
+  hello.set_cluster_id(cluster_id);
   hello.set_client_name(greeting.client_name);
   hello.set_token(std::string(access_token));
   hello.set_trace_id(greeting.trace_id);

@@ -40,7 +40,6 @@ class RequestEncoder {
   void Hello(std::string& to, const Greeting& greeting, uint64_t cluster_id,
              absl::string_view access_token = {}, bool wants_relay = false);
   [[nodiscard]] static std::string LeaderPoll();
-  [[nodiscard]] static std::string StandbyHello(ClusterId cluster_id);
   void Open(std::string& to, uint32_t request_id, const SessionConfig& config,
             absl::string_view nonce, bool follows_unanswered, const FirstAcquire& first,
             uint64_t open_index);

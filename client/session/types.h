@@ -64,7 +64,7 @@ struct FinderOptions {
   int64_t backoff_ms_max = 1'000;
   bool any_node = false;       // accept every node of the cluster, and ask for no relay
   int64_t relay_after_ms = 0;  // for this long, a search accepts only the leader itself
-  bool has_standbys = false;   // keep parked spares, whatever the budget and the nodes' version
+  bool has_standbys = false;   // keep spares without a budget
 };
 
 // What the next open of a session is like (docs/reference/protocol.md, "Sessions").

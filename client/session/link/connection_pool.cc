@@ -7,11 +7,6 @@
 #include "protocol/base/check.h"
 
 namespace lockd::client {
-namespace {
-
-constexpr int64_t kStandbyPauseMs = 10'000;
-
-}  // namespace
 
 ConnectionPool::ConnectionPool(const FinderOptions& options, uint64_t seed, LinkActions& actions,
                                EndpointErrors& errors)
@@ -96,7 +91,7 @@ void ConnectionPool::Stop() {
 
 void ConnectionPool::Start(LocalTime now) {
   search_began_at_ = now;
-  BeginSearch(now, now, {}, /*is_first=*/true);
+  BeginSearch(now, {}, /*is_first=*/true);
 }
 
 void ConnectionPool::Search(LocalTime now, const Failure& failure) {
@@ -110,24 +105,19 @@ void ConnectionPool::Search(LocalTime now, const Failure& failure) {
   if (is_first) search_began_at_ = now;
   const LocalTime later = BackOff(now);
   const LocalTime at = is_first && hinted != nullptr ? paused_until_ : later;
-  const bool awaits_notice =
-      is_first && Count([](const Connection& each) { return each.hello.is_parked; }) > 0;
-  BeginSearch(at, awaits_notice ? std::max(at, now + failure.notice_wait_ns) : at, hinted,
-              is_first);
+  BeginSearch(at, hinted, is_first);
 }
 
 // The addresses start one step apart, so that a prompt node costs only one handshake.
-void ConnectionPool::BeginSearch(LocalTime poll_at, LocalTime dial_at, const Address* hinted,
-                                 bool is_first) {
+void ConnectionPool::BeginSearch(LocalTime at, const Address* hinted, bool is_first) {
   mode_ = Mode::kSearching;
-  polls_start_at_ = poll_at;
+  polls_start_at_ = at;
   named_leader_ = NodeId();
   wakeup_ = LocalTime();
   leader_ = hinted != nullptr ? Member{hinted->node, hinted->name} : Member();
   CloseIf([](const Connection& each) { return each.state == State::kQueued; });
   for (Connection& connection : connections_) {
-    const bool awaits_notice = connection.hello.is_parked && !connection.hello.leads();
-    if (connection.state == State::kIdle) connection.due = awaits_notice ? dial_at : poll_at;
+    if (connection.state == State::kIdle) connection.due = at;
     connection.is_unheard = connection.state == State::kIdle;
   }
   int64_t endpoints = hinted != nullptr ? 1 : 0;
@@ -141,7 +131,7 @@ void ConnectionPool::BeginSearch(LocalTime poll_at, LocalTime dial_at, const Add
                           : &address == hinted  ? 0
                           : address.is_endpoint ? endpoints++
                                                 : learned++;
-    address.dial_at = AddMs(dial_at, steps * kStepMs);
+    address.dial_at = AddMs(at, steps * kStepMs);
   }
 }
 
@@ -202,7 +192,6 @@ bool ConnectionPool::IsLeaders(absl::string_view address, NodeId node) const {
 
 bool ConnectionPool::IsUsable(LocalTime now, const Connection& connection) const {
   const NodeHello& hello = connection.hello;
-  if (hello.is_parked) return false;
   if (options_.any_node) return true;
   if (hello.leads()) return is_searching() || !leader_.address.empty();
   if (!is_searching() || now < AddMs(search_began_at_, options_.relay_after_ms)) return false;
@@ -259,7 +248,7 @@ void ConnectionPool::OnFailed(LocalTime now, const Connection& failed, bool is_r
     address->dial_at =
         AddMs(at, next != nullptr && next != address && next->is_endpoint ? kStepMs : 0);
   }
-  // An older node does not announce that the leader has changed.
+  // A node announces a new leader only on a connection that it counts as a spare.
   for (Connection& each : connections_) {
     if (each.state == State::kIdle && !each.hello.is_spare) each.due = std::min(each.due, at);
   }
@@ -273,7 +262,6 @@ LocalTime ConnectionPool::BackOff(LocalTime now) {
 // ---- Spares
 
 void ConnectionPool::Settle(LocalTime now) {
-  const bool is_first = !std::exchange(has_settled_, true);
   mode_ = Mode::kSettled;
   wakeup_ = LocalTime();
   leader_ = {used_.leader, used_.leader_address};
@@ -281,9 +269,7 @@ void ConnectionPool::Settle(LocalTime now) {
   for (Connection& connection : connections_) connection.hello.leader = NodeId();
   for (Address& address : addresses_) {
     address.lost_at = now;
-    const bool starts_at_once =
-        is_first && options_.has_standbys && !IsLeaders(address.name, address.node);
-    address.dial_at = starts_at_once ? now : NextSpareAt(now, address);
+    address.dial_at = NextSpareAt(now, address);
   }
 }
 
@@ -328,15 +314,10 @@ bool ConnectionPool::MayHaveSpare(const Address& address) const {
          (address.is_endpoint && options_.endpoints.size() > 1);
 }
 
-// A parked connection counts towards its node's limit, so only the endpoints get one.
-bool ConnectionPool::ParksAt(absl::string_view name) {
-  const Address* const address = FindAddress(name);
-  return options_.has_standbys && address != nullptr && address->is_endpoint;
-}
-
-// If the node in use does not count spares apart, the others are probably as old.
+// If the node in use has not counted the connection as a spare, the principal is at its quota of
+// spares, and probably at the other nodes too.
 bool ConnectionPool::NeedsSpare(NodeId node) const {
-  if (!used_.is_spare && !options_.has_standbys) return false;
+  if (!used_.is_spare) return false;
   if (node.is_zero()) return true;
   return node != used_.node && (members_.empty() || std::ranges::count(members_, node) > 0);
 }
@@ -358,8 +339,6 @@ void ConnectionPool::CloseSurplus() {
 }
 
 LocalTime ConnectionPool::NextSpareAt(LocalTime now, const Address& address) {
-  if (options_.has_standbys && !IsLeaders(address.name, address.node))
-    return now + JitteredNs(kStandbyPauseMs);
   const int64_t lacked_ms = (now - address.lost_at) / kNanosPerMilli;
   return now + JitteredNs(std::clamp(lacked_ms, kSparePauseMsMin, kSparePauseMsMax));
 }

@@ -59,9 +59,8 @@ class ConnectionPool {
   };
   // Why the caller searches again.
   struct Failure {
-    std::string hint{};          // the leader's address, if a node has named one
-    int64_t at_least_ms = 0;     // the least pause
-    int64_t notice_wait_ns = 0;  // how long to wait for a parked spare to announce a leader
+    std::string hint{};       // the leader's address, if a node has named one
+    int64_t at_least_ms = 0;  // the least pause
   };
 
   // The references must outlive the pool.
@@ -142,7 +141,6 @@ class ConnectionPool {
     bool is_short = false;     // the last dial that its address may have
     bool is_awaited = false;   // The node has begun to answer, so a second dial would not help.
     bool is_unheard = false;   // It is a spare, and has not answered in this search.
-    bool is_parking = false;   // Its first hello asks for that.
     bool is_outdated = false;  // see Replace
 
     [[nodiscard]] bool has_answered() const { return state >= State::kIdle; }
@@ -160,12 +158,11 @@ class ConnectionPool {
   // connection_pool.cc: what to dial, poll and close
   void Advance(LocalTime now);
   void StartDial(LocalTime now, Address& address);
-  void BeginSearch(LocalTime poll_at, LocalTime dial_at, const Address* hinted, bool is_first);
+  void BeginSearch(LocalTime at, const Address* hinted, bool is_first);
   void OnLeaderNamed(LocalTime now, const Member& leader);
   [[nodiscard]] bool IsWantedInSearch(LocalTime now, const Address& address) const;
   [[nodiscard]] bool IsWantedAsSpare(LocalTime now, const Address& address) const;
   [[nodiscard]] bool MayHaveSpare(const Address& address) const;
-  [[nodiscard]] bool ParksAt(absl::string_view name);
   [[nodiscard]] bool NeedsSpare(NodeId node) const;
   [[nodiscard]] bool IsLeaders(absl::string_view address, NodeId node) const;
   [[nodiscard]] bool HasMajority(LocalTime now) const;
@@ -189,7 +186,6 @@ class ConnectionPool {
   [[nodiscard]] int64_t ConnectTimeoutMs() const;
   [[nodiscard]] bool MayBePaused() const;
   void Poll(LocalTime now, Connection& connection);
-  [[nodiscard]] std::string HelloOf(const Connection& connection) const;
   // From this time on, an unanswered connection counts as absent.
   [[nodiscard]] LocalTime OverdueAt(const Connection& connection) const;
   // Returns nullopt, and closes the connection, unless the frame is a valid hello.
@@ -230,7 +226,6 @@ class ConnectionPool {
   NodeHello used_{.is_spare = true};
   bool is_direct_ = false;  // It leads to the leader's own address.
   std::string found_endpoint_;
-  bool has_settled_ = false;
 
   LocalTime search_began_at_;
   NodeId named_leader_;  // by the last hello of this search that named one

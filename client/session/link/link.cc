@@ -31,7 +31,7 @@ Link::Link(SessionContext& context, std::string nonce, uint64_t seed, LocalTime 
       last_control_id_(used.control_id) {
   LOCKD_CHECK(nonce_.size() == kNonceBytes, "a nonce of ", nonce_.size(), " bytes");
   pool_.set_cluster_id(context.config.cluster_id);
-  pool_.set_patience(timeouts_.standby_notice_ns, timeouts_.patience_ns);
+  pool_.set_patience(timeouts_.spare_patience_ns, timeouts_.patience_ns);
   pool_.Start(now);
 }
 
@@ -259,13 +259,9 @@ void Link::Retry(LocalTime now, std::string hint, int64_t at_least_ms) {
   Disconnect();
 }
 
-// If the leader is alive, no standby announces another, and the session needs time to find a path.
 void Link::Search(LocalTime now, std::string hint, int64_t at_least_ms) {
   if (hint == server_address_) hint.clear();
-  pool_.Search(now, {.hint = std::move(hint),
-                     .at_least_ms = at_least_ms,
-                     .notice_wait_ns = std::min(timeouts_.standby_notice_ns,
-                                                (context_.lease.jeopardy() - now) / 3)});
+  pool_.Search(now, {.hint = std::move(hint), .at_least_ms = at_least_ms});
 }
 
 void Link::OnLeaderLost(LocalTime now, std::string hint, int64_t at_least_ms) {

@@ -23,8 +23,7 @@ std::optional<NodeHello> ParseHello(const FrameView& frame) {
                    .own_address = follows ? "" : leader.client_address(),
                    .offers_relay = has(kClientFeatureRelay),
                    .offers_poll = has(kClientFeatureLeaderPoll),
-                   .is_spare = has(kClientFeatureSpare | kClientFeatureStandby),
-                   .is_parked = has(kClientFeatureStandby),
+                   .is_spare = has(kClientFeatureSpare),
                    .requests_in_flight_max = hello.requests_in_flight_max(),
                    .open_index = hello.open_index()};
 }

@@ -23,7 +23,6 @@ struct NodeHello {
   bool offers_relay = false;
   bool offers_poll = false;
   bool is_spare = false;     // The node counts the connection apart until its next request.
-  bool is_parked = false;    // a spare that takes no request before another hello
   bool is_repeated = false;  // not the first hello on its connection
   uint32_t requests_in_flight_max = 0;
   uint64_t open_index = 0;  // zero unless an open may carry an acquire

@@ -103,14 +103,9 @@ std::string ConnectionPool::OnConnected(LocalTime now, LinkId link, const LinkId
     const int64_t patience_ns = MayBePaused() ? pause_ns : kOverdueMs * kNanosPerMilli;
     dial->dial_overdue_at = dial->since + patience_ns + 3 * round_trip_ns_;
   }
-  dial->is_parking = ParksAt(dial->address) && !is_searching();
-  return dial->is_parking ? RequestEncoder::StandbyHello(cluster_id_) : HelloOf(*dial);
-}
-
-std::string ConnectionPool::HelloOf(const Connection& connection) const {
   std::string hello;
-  RequestEncoder().Hello(hello, options_.greeting, cluster_id_.value(),
-                         connection.identity.access_token, /*wants_relay=*/!options_.any_node);
+  RequestEncoder().Hello(hello, options_.greeting, cluster_id_.value(), identity.access_token,
+                         /*wants_relay=*/!options_.any_node);
   return hello;
 }
 
@@ -134,19 +129,16 @@ void ConnectionPool::Poll(LocalTime now, Connection& connection) {
   connection.state = State::kPolled;
   connection.since = now;
   connection.due = AddMs(now, kPollTimeoutMs) + round_trip_ns_;
-  actions_.poll.push_back({connection.link, connection.hello.is_parked
-                                                ? HelloOf(connection)
-                                                : RequestEncoder::LeaderPoll()});
+  actions_.poll.push_back({connection.link, RequestEncoder::LeaderPoll()});
 }
 
 LocalTime ConnectionPool::OverdueAt(const Connection& connection) const {
   if (!connection.has_answered()) return connection.dial_overdue_at;
   if (connection.state != State::kPolled) return kNeverLocal;
   const int64_t usual_ns = kOverdueMs * kNanosPerMilli;
-  // A spare may be dead without a sign. A parked one has had its time, and its reply needs no leader.
-  const int64_t first_ns = connection.hello.is_parked ? kStepMs * kNanosPerMilli : usual_ns;
+  // A spare may be dead without a sign.
   return connection.since + round_trip_ns_ +
-         (connection.is_unheard ? std::min(first_ns, spare_patience_ns_) : usual_ns);
+         (connection.is_unheard ? std::min(usual_ns, spare_patience_ns_) : usual_ns);
 }
 
 std::optional<ConnectionPool::Found> ConnectionPool::OnBytes(LocalTime now, LinkId link,
@@ -166,8 +158,7 @@ std::optional<ConnectionPool::Found> ConnectionPool::OnBytes(LocalTime now, Link
     if (connection->has_answered() && opcode != Opcode::kHello && opcode != Opcode::kReason)
       continue;
     std::optional<NodeHello> hello = ReadHello(now, *connection, frame);
-    // An announcement may cross the hello that ends the parking.
-    if (!hello || (hello->is_parked && connection->state == State::kPolled)) continue;
+    if (!hello) continue;
     if (std::optional<Found> found = OnHello(now, *connection, *std::move(hello))) return found;
   }
   return std::nullopt;
@@ -200,18 +191,16 @@ std::optional<ConnectionPool::Found> ConnectionPool::OnHello(LocalTime now, Conn
     connection.hello_ns = now - connection.connected_at;
     if (Address* const address = FindAddress(connection.address)) address->node = hello.node;
   }
-  // A node that cannot park has taken that hello for an ordinary one, although it lacks our name.
-  const bool is_declined = std::exchange(connection.is_parking, false) && !hello.is_parked;
   if (!hello.leader.is_zero() && std::exchange(named_leader_, hello.leader) != hello.leader)
     named_at_ = now;
   connection.hello = std::move(hello);
   connection.state = State::kIdle;
   connection.is_unheard = false;
-  if (!is_declined && IsUsable(now, connection)) return Take(now, connection);
+  if (IsUsable(now, connection)) return Take(now, connection);
 
   const NodeHello& said = connection.hello;
   const Member leader{said.leader, said.leader_address};
-  if (is_searching() && !said.is_parked) {
+  if (is_searching()) {
     if (!leader.address.empty()) {
       errors_.NoteLeaderElsewhere(connection.address, leader.address);
     } else if (said.offers_poll) {
@@ -221,11 +210,10 @@ std::optional<ConnectionPool::Found> ConnectionPool::OnHello(LocalTime now, Conn
     }
   }
   const bool names_other = !leader.address.empty() && leader.address != connection.address;
-  if (!is_declined && (said.is_spare || (said.offers_poll && is_searching()))) {
+  if (said.is_spare || (said.offers_poll && is_searching())) {
     Keep(now, connection);
   } else {
-    const bool is_refused = is_declined || (!ParksAt(connection.address) && !said.is_repeated);
-    Fail(now, connection, {}, Permanence::kTransient, is_refused);
+    Fail(now, connection, {}, Permanence::kTransient, /*is_refused=*/!said.is_repeated);
   }
   if (is_searching() && names_other) OnLeaderNamed(now, leader);
   return std::nullopt;
@@ -238,7 +226,7 @@ void ConnectionPool::Keep(LocalTime now, Connection& connection) {
   if (!is_searching()) {
     const bool ends_relay = hello.leads() && !leader_.address.empty();
     connection.due = ends_relay ? now : kNeverLocal;
-  } else if (hello.is_parked || hello.leader_address.empty()) {
+  } else if (hello.leader_address.empty()) {
     connection.due = now;  // The node holds a poll until it knows a leader.
   } else {
     // A node that counts the connection as a spare announces the next leader by itself.

@@ -46,9 +46,8 @@ struct SessionTimeouts {
   // How long a search waits for a leader that has accepted a connection, before it takes a relay.
   int64_t patience_ns;
 
-  // How long to wait for a standby's node to announce that it leads, before asking. It also limits
-  // the wait for a spare's first reply.
-  int64_t standby_notice_ns;
+  // How long a search waits for a spare's first reply before it dials.
+  int64_t spare_patience_ns;
   // The minimum time that the node of a taken standby gets to attach the session. That node serves
   // all reconnecting clients at once, and leaving it would cost a new handshake. For the same time
   // after the attach, the link neither pings the node for being idle nor leaves it for being

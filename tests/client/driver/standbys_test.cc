@@ -32,7 +32,7 @@ class StandbysTest : public ::testing::Test {
     ASSERT_TRUE(cluster_.AdvanceUntil([this] { return session_.ok(); }, 10s));
     held_ = Try("kept");
     ASSERT_TRUE(held_.granted());
-    cluster_.Advance(1s);
+    cluster_.Advance(3s);
   }
   AcquireResult Try(const std::string& name) {
     std::optional<AcquireResult> result;
@@ -90,7 +90,7 @@ TEST_F(StandbysTest, CostNoLockWhenOnlyTheConnectionBreaks) {
   EXPECT_EQ(environment_.Open().size(), 3u);
 }
 
-TEST_F(StandbysTest, ReplaceMostPingsWhileOneIsParked) {
+TEST_F(StandbysTest, ReplaceMostPingsWhileOneIsOpen) {
   Open(true, {.ttl = 30s});
   EXPECT_LE(SendsIn(30s), 14u);
   cluster_.KillLeader();
@@ -119,8 +119,8 @@ TEST_F(StandbysTest, RepeatAReleaseThatMetASilentConnection) {
   WatchedEnvironment::Tap& old = Attached();
   old.is_muted = true;
   held_ = {};
-  // Half a second of silence, and two seconds for an announcement.
-  EXPECT_TRUE(cluster_.AdvanceUntil([&] { return old.listener.expired(); }, 2'900ms));
+  // Half a second of silence, and the search.
+  EXPECT_TRUE(cluster_.AdvanceUntil([&] { return old.listener.expired(); }, 1'000ms));
   EXPECT_TRUE(Try("kept").granted());
 }
 
@@ -166,9 +166,9 @@ TEST_P(StandbysWithTtl, ReplaceASilentConnectionBeforeJeopardy) {
 TEST_F(StandbysTest, AreDialledAgainAfterAPause) {
   Open(true);
   WatchedEnvironment::Break(environment_.Open().back());
-  cluster_.Advance(4s);
+  cluster_.Advance(900ms);
   EXPECT_EQ(environment_.Open().size(), 2u);
-  cluster_.Advance(7s);
+  cluster_.Advance(4s);
   EXPECT_EQ(environment_.Open().size(), 3u);
 }
 

@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -43,7 +44,6 @@ class PoolWorld {
     std::string address;
     LocalTime at;
     Node node;
-    bool is_parked = false;
   };
 
   explicit PoolWorld(const std::vector<std::string>& endpoints, bool has_standbys = false)
@@ -77,7 +77,7 @@ class PoolWorld {
       }
       for (const Poll& poll : std::exchange(actions_.poll, {})) {
         OpenDial& dial = open.at(poll.link);
-        EXPECT_EQ(std::exchange(dial.is_parked, false), poll.bytes != RequestEncoder::LeaderPoll());
+        EXPECT_EQ(poll.bytes, RequestEncoder::LeaderPoll());
         ++polls;
         dial.at = now;
         dial.node.does = polled == Does::kRelay && dial.node.id == leader ? Does::kLead : polled;
@@ -118,8 +118,7 @@ class PoolWorld {
       open.erase(link);
       return pool.OnClosed(now, link, "refused", Permanence::kTransient);
     }
-    bool& is_parked = open.at(link).is_parked;
-    is_parked |= pool.OnConnected(now, link, {}) == RequestEncoder::StandbyHello(ClusterId(5));
+    std::ignore = pool.OnConnected(now, link, {});
     if (does == Does::kAccept) return;
     std::string bytes;
     if (does == Does::kTurnAway) {
@@ -127,12 +126,12 @@ class PoolWorld {
       reason.set_code(pb::ERROR_CODE_RESOURCE_EXHAUSTED);
       AppendFrame(bytes, {.opcode = Opcode::kReason}, reason);
     } else {
-      AppendFrame(bytes, {.opcode = Opcode::kHello, .flags = kFlagReply}, HelloOf(node, is_parked));
+      AppendFrame(bytes, {.opcode = Opcode::kHello, .flags = kFlagReply}, HelloOf(node));
     }
     found = pool.OnBytes(now, link, bytes);
     if (found) open.erase(link);
   }
-  [[nodiscard]] pb::ServerHello HelloOf(const Node& node, bool is_parked) const {
+  [[nodiscard]] pb::ServerHello HelloOf(const Node& node) const {
     pb::ServerHello hello;
     hello.set_magic(kClientMagic);
     hello.set_version(1);
@@ -144,7 +143,6 @@ class PoolWorld {
       hello.set_features(kClientFeatureRelay | kClientFeatureLeaderPoll |
                          (counts_spares ? kClientFeatureSpare : 0));
     }
-    if (is_parked) hello.set_features(kClientFeatureStandby);
     if (node.does != Does::kLackLeader) {
       hello.mutable_leader()->set_node_id(leader);
       hello.mutable_leader()->set_client_address(leader_address);

@@ -95,10 +95,10 @@ TEST(PoolSpares, AreNotSoughtThroughABalancer) {
   EXPECT_TRUE(world.errors.empty());
 }
 
-TEST(PoolSpares, AreNotKeptAtNodesThatCannotTell) {
-  Spares old({.counts_spares = false});
-  old.Pass(60'000);
-  EXPECT_THAT(old.dialled, IsEmpty());
+TEST(PoolSpares, AreNotKeptBeyondThePrincipalsQuota) {
+  Spares full({.counts_spares = false});
+  full.Pass(60'000);
+  EXPECT_THAT(full.dialled, IsEmpty());
 
   Spares mixed({});
   mixed.counts_spares = false;
@@ -336,20 +336,11 @@ TEST(PoolSpares, EndARelayOnceTheLeadersOneAnswers) {
   EXPECT_THAT(world.dialled, IsEmpty());
 }
 
-TEST(PoolStandbys, AreParkedAtOnceAtOlderNodesAndAwaitAnAnnouncement) {
-  Spares world({.endpoints = {"a", "b", "c"}, .has_standbys = true, .counts_spares = false});
-  world.Pass(5);
-  EXPECT_TRUE(world.open.at(world.LinkTo("b")).is_parked);
+TEST(PoolStandbys, AreSparesThatNeedNoBudget) {
+  Spares world({.has_standbys = true});
+  world.Prepare();
+  EXPECT_THAT(world.OpenAddresses(), UnorderedElementsAre("b", "c"));
   EXPECT_TRUE(world.pool.AwaitsNotice());
-  world.dialled.clear();
-  world.pool.Search(world.now, {.notice_wait_ns = 2'000 * kNanosPerMilli});
-  world.Pass(1'900);
-  EXPECT_EQ(world.polls, 0u);
-  world.Elect("c");
-  world.Let("c", Does::kLead);
-  ASSERT_TRUE(world.Pass(5));
-  EXPECT_THAT(world.dialled, IsEmpty());
-  EXPECT_TRUE(world.open.at(world.LinkTo("b")).is_parked);
 }
 
 TEST(PoolStandbys, ThatHaveAnnouncedALeaderAreUsedAtOnce) {
@@ -359,47 +350,9 @@ TEST(PoolStandbys, ThatHaveAnnouncedALeaderAreUsedAtOnce) {
   world.Let("c", Does::kLead);
   EXPECT_FALSE(world.Pass(1'000));
   EXPECT_FALSE(world.pool.AwaitsNotice());
-  world.pool.Search(world.now, {.notice_wait_ns = 2'000 * kNanosPerMilli});
-  EXPECT_TRUE(world.Pass(25));
-}
-
-TEST(PoolStandbys, ThatASearchHasWokenAtAnOlderNodeAreParkedAgainSoon) {
-  Spares world({.endpoints = {"a", "b", "c"}, .has_standbys = true, .counts_spares = false});
-  world.Prepare();
-  world.polled = Does::kNothing;
   world.pool.Search(world.now, {});
-  world.Pass(30);
-  world.pool.Settle(world.now);
-  for (const char* node : {"b", "c"}) world.Let(node, Does::kRelay);
-  world.Pass(10'100);
-  EXPECT_EQ(world.open.size(), 2u);
-  for (const auto& [link, dial] : world.open) EXPECT_TRUE(dial.is_parked);
-}
-
-TEST(PoolStandbys, AreParkedOnlyAtEndpoints) {
-  for (const bool counts_spares : {false, true}) {
-    Spares world({.endpoints = {"a", "b"}, .has_standbys = true, .counts_spares = counts_spares});
-    world.Pass(60'000);
-    EXPECT_TRUE(world.open.at(world.LinkTo("b")).is_parked);
-    EXPECT_EQ(world.CountOf("c"), counts_spares ? 1 : 0);
-    EXPECT_TRUE(!counts_spares || !world.open.at(world.LinkTo("c")).is_parked);
-  }
-}
-
-TEST(PoolStandbys, AreClosedAtANodeThatCannotPark) {
-  Spares world({.endpoints = {"a", "b", "c"}, .has_standbys = true});
-  world.Pass(5);
-  world.dialled.clear();
-  world.Let("c", Does::kRefuse);
-  world.Pass(2);
-  world.faulty = {{"c", {Does::kAccept}}};
-  while (world.LinkTo("c").is_zero()) world.Pass(1);
-  world.Pass(5);
-  world.open.at(world.LinkTo("c")).is_parked = false;
-  world.Let("c", Does::kRelay);
-  world.Pass(240'000);
-  EXPECT_THAT(world.dialled, ElementsAre("c"));
-  EXPECT_THAT(world.OpenAddresses(), ElementsAre("b"));
+  EXPECT_TRUE(world.Pass(25));
+  EXPECT_THAT(world.dialled, IsEmpty());
 }
 
 }  // namespace
