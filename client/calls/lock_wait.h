@@ -43,7 +43,7 @@ struct WaitTerms {
   bool confirms_revocation_at_release = false;
   // Receives each setback: Aborted for a lost session. If it returns false, the wait ends.
   std::function<bool(const absl::Status& why)> on_setback{};
-  // If set, the request travels with the open if the cluster supports that, and this is called when
+  // If set, the request travels with the open if the hello allows that, and this is called when
   // it does. From then on, a cancellation waits for the open. The source must serve no other wait.
   std::function<void()> on_early_request{};
   // Called whenever the request is queued in an open session.

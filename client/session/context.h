@@ -35,8 +35,8 @@ class RequestEncoder;
 
 enum class Life : uint8_t { kOpening, kLive, kClosing, kClosed, kLost, kOpenFailed };
 
-// A summary of the session's pending work. Link uses it to decide when to ping the node, how long
-// the node may be silent, and whether to request the feature level.
+// A summary of the session's pending work. Link uses it to decide when to ping the node, and how
+// long the node may be silent.
 struct Stake {
   // Whether the session has an operation outside its local queue, such as a hold or a waiter.
   bool can_be_lost = false;
@@ -45,8 +45,6 @@ struct Stake {
   LocalTime unanswered_since = kNeverLocal;
   // When the oldest unanswered request was sent. kNeverLocal if that request is not in flight.
   LocalTime oldest_sent_at = kNeverLocal;
-  // Whether an operation cannot be sent until the cluster's feature level is known.
-  bool needs_feature_level = false;
 };
 
 struct SessionContext {
@@ -92,8 +90,6 @@ struct SessionContext {
   std::vector<Sequence> acknowledgements;
   SessionActions actions;          // collected until the next SessionFsm::TakeActions
   EndpointErrors endpoint_errors;  // errors since the session was last attached
-  // The highest feature level that the cluster is known to have reached, or 0 if none is known.
-  uint64_t feature_level = 0;
   // The shortest time that a request took on the last connection with a reply; 0 before the first.
   int64_t round_trip_ns = 0;
 

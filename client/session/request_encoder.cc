@@ -174,7 +174,6 @@ void RequestEncoder::Status(std::string& to, uint32_t request_id) {
   AppendFrame(to, Header(Opcode::kStatus, request_id), pb::StatusRequest());
 }
 
-// Fields that are zero or empty take no bytes. So released servers understand a plain request.
 void FillAsked(const AcquireSpec& asked, pb::AcquireRequest* wire) {
   const AcquireOptions& options = asked.options;
   wire->set_name(asked.name);

@@ -59,7 +59,6 @@ class RequestEncoder {
                std::chrono::milliseconds wait, Sequence converts = {});
   void Release(std::string& to, const MutationHead& head, absl::string_view name,
                FencingToken token);
-  // By its acquire: servers of before feature level 2 do not understand it.
   void Release(std::string& to, const MutationHead& head, Sequence acquire, bool is_unused);
   void SetValue(std::string& to, const MutationHead& head, Sequence acquire,
                 absl::string_view value);

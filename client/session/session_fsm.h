@@ -95,8 +95,8 @@ class SessionFsm {
   // lost.
   bool Release(LocalTime now, OperationId hold, bool is_unused = false);
   // Ends the session and all that it holds. Everything pending completes with kSessionLost.
-  // A cluster that does not support `use` gets kUsed. If the server may still have a hold that has
-  // passed `max_hold`, the other holds are released one by one, and the session is left to expire.
+  // If the server may still have a hold that has passed `max_hold`, the other holds are released one
+  // by one, and the session is left to expire.
   void Close(LocalTime now, HoldUse use = HoldUse::kUsed);
 
   // -- the link --

@@ -70,7 +70,7 @@ struct FinderOptions {
 // What the next open of a session is like (docs/reference/protocol.md, "Sessions").
 enum class OpenKind : uint8_t {
   kPlain,
-  // It carries the first acquire, if that is waiting and the cluster supports it. A refusal ends the
+  // It carries the first acquire, if that is waiting and the hello allows it. A refusal ends the
   // session with kDeclined. A close does not wait for the open, so a grant would last until the
   // session expires. To avoid that, cancel the acquire, and close the session once it is open.
   kWithAcquire,
@@ -97,7 +97,7 @@ struct SessionConfig : FinderOptions {
   // Whether the caller has chosen cluster_id, so that another open would not accept another one.
   bool insists_on_cluster = false;
   // If not 0, the session is a lease with this TTL, and `ttl_ms` is its confirm_within_ms. Only a
-  // user of its ticket confirms it. Needs feature level 4.
+  // user of its ticket confirms it.
   int64_t confirmed_ttl_ms = 0;
   // See OpenTerms (client_shared.h) and SessionOptions.
   int64_t linger_ms = 0;
@@ -189,8 +189,8 @@ struct OpenDone {
 // What the program has done under the holds that a close releases.
 enum class HoldUse : uint8_t {
   kUsed,
-  kUnused,  // At-least does not apply, and the record of a crash stays. Needs feature level 5.
-  kCutOff,  // The next holder is told kUnknown. Needs feature level 6.
+  kUnused,  // At-least does not apply, and the record of a crash stays.
+  kCutOff,  // The next holder is told kUnknown.
 };
 
 struct CloseDone {

@@ -44,8 +44,7 @@ enum class SetValueStatus : uint8_t {
   kDone,
   kNotHeld,  // the hold had ended before; nothing was changed
   kLimit,    // a limit or quota was reached; see DistributedLock::value_error
-  // No reply arrived in time, and the session keeps trying. Or the cluster is below feature level
-  // 2, and the value is unchanged.
+  // No reply arrived in time, and the session keeps trying.
   kUnavailable,
   kSessionLost,  // the session is lost or closed, and the hold with it
   kCancelled,    // the caller stopped waiting; the session keeps trying

@@ -65,9 +65,7 @@ void Link::OnTime(LocalTime now, const Stake& stake) {
   const bool pings_too =
       renews && has_epoch() && timeouts_.grace_ping_ns >= timeouts_.keep_alive_ns;
   if (pings_too || now >= PingAt(stake)) SendPing(now);
-  const bool needs_members = now >= need_members_at_ || (stake.needs_feature_level &&
-                                                         is_attached() && members_request_id_ == 0);
-  if (needs_members) AskForMembers(now);
+  if (now >= need_members_at_) AskForMembers(now);
 }
 
 void Link::OnSilence(LocalTime now) {

@@ -175,15 +175,9 @@ void Link::OnAttached(LocalTime now, LocalTime sent_at, ConnectionEpoch epoch) {
 bool Link::OnMembers(LocalTime now, const FrameView& frame) {
   if (members_request_id_ == 0 || frame.header.request_id != members_request_id_) return false;
   members_request_id_ = 0;
-  // A node that reports no feature level is older than feature levels, and counts as level 1.
-  context_.feature_level = std::max<uint64_t>(context_.feature_level, 1);
   if ((frame.header.flags & kFlagError) != 0) return true;
   pb::StatusReply status;
   if (!Parse(frame, &status)) return false;
-  for (const pb::MetricReading& metric : status.metrics()) {
-    if (metric.name() != "feature_level") continue;
-    context_.feature_level = std::max(context_.feature_level, metric.value());
-  }
   // The leader may have changed between the hello and the attach.
   const NodeId leader{status.leader_id()};
   const bool is_relayed = status.leader_id() != status.node_id();
@@ -206,13 +200,6 @@ bool Link::OnError(LocalTime now, const Control& control, const pb::Error& error
     // Nothing was executed. Separate requests show whether the open or the acquire is at fault.
     open_kind_ = OpenKind::kPlain;
     SendOpenOrAttach(now);
-    return true;
-  }
-  // An older cluster knows only the plain close. The feature level in the hello cannot decide this,
-  // because it may have risen since.
-  if (control.opcode == Opcode::kCloseSession && error.code() == pb::ERROR_CODE_INVALID_ARGUMENT &&
-      std::exchange(context_.close_use, HoldUse::kUsed) != HoldUse::kUsed) {
-    SendClose(now);
     return true;
   }
   context_.endpoint_errors.Note(server_address_, error.message());

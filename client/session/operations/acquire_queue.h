@@ -1,6 +1,6 @@
 // AcquireQueue: the acquires and conversions that have not been sent yet, in the order of their
 // calls. They wait here while the session is not attached, the request window is full or the node
-// applies backpressure, and while the first one needs to know the feature level.
+// applies backpressure.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_OPERATIONS_ACQUIRE_QUEUE_H_

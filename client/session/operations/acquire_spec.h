@@ -15,10 +15,6 @@
 
 namespace lockd::client {
 
-// The first feature level that supports more than plain acquires (see is_plain). Below it, servers
-// reject all other acquires, and close the connection if they receive a SetValue request.
-inline constexpr uint64_t kModesFeatureLevel = 2;
-
 struct AcquireSpec {
   std::string name;           // the first name in byte order
   AcquireOptions options{};   // `mode`, `permits` and `of` are those of `name`
@@ -29,8 +25,8 @@ struct AcquireSpec {
   std::string trace_id{};
   bool confirms_revocation_at_release = false;  // as in SessionOptions, for this hold
 
-  // Returns true for an exclusive lock on one name that uses no feature of level 2. Every server
-  // version supports such a request.
+  // Returns true for an exclusive lock on one name without a value, a delay, a notice or deadlock
+  // detection.
   [[nodiscard]] bool is_plain() const;
   [[nodiscard]] LockMode last_mode() const {
     return also.empty() ? options.mode : also.back().mode;

@@ -16,8 +16,6 @@ namespace lockd::client {
 namespace {
 
 constexpr size_t kAcknowledgementsKeptMax = 65'536;
-constexpr char kTooNew[] =
-    " (anything other than a plain exclusive lock needs a cluster at feature level 2)";
 
 ConvertStatus ConvertStatusOf(AcquireStatus status) {
   switch (status) {
@@ -114,7 +112,7 @@ void Acquires::SendQueued(LocalTime now) {
       queue_.PopRemoved();
       continue;
     }
-    if (!sender_.MaySendAcquire(now) || WaitsForFeatureLevel(operation->spec)) return;
+    if (!sender_.MaySendAcquire(now)) return;
     sender_.Send(now, TakeQueued(now));
   }
 }
@@ -126,17 +124,6 @@ Request& Acquires::TakeQueued(LocalTime now) {
   table_.SetAcquireId(operation, request.sequence);
   if (operation.as<Converting>() != nullptr) conversions_.OnSending(operation);
   return request;
-}
-
-// A deadlock warning is optional, and a server below feature level 2 would refuse the whole request
-// because of it. Returns true if `spec` asks for the warning and must wait until the level is
-// known. If the level is below 2, removes the warning from `spec`.
-bool Acquires::WaitsForFeatureLevel(AcquireSpec& spec) const {
-  if (!spec.may_deadlock || context_.feature_level >= kModesFeatureLevel) return false;
-  if (context_.feature_level == 0) return true;
-  spec.waited_for_by.clear();
-  spec.may_deadlock = false;
-  return false;
 }
 
 // ---- Ending without a grant
@@ -236,9 +223,6 @@ void Acquires::OnGranted(LocalTime now, Operation& operation, const pb::Grant& g
     conversions_.OnGranted(operation, grant);
     return;
   }
-  if (!operation.spec.is_plain()) {
-    context_.feature_level = std::max(context_.feature_level, kModesFeatureLevel);
-  }
   if (acquiring->progress.is_abandoned) {
     LOCKD_REACH(kClientReleasesGrantAfterCancel);
     holds_.ReleaseUndelivered(operation, grant);
@@ -321,14 +305,8 @@ void Acquires::OnRejected(Request& request, const pb::Error& error) {
   Operation* const operation = table_.Find(request.operation);
   window_.Answered(request);
   if (operation == nullptr || !operation->is_at(AcquireProgress::Stage::kUnanswered)) return;
-  if (error.code() == pb::ERROR_CODE_PERMISSION_DENIED) {
-    Fail(*operation, AcquireStatus::kDenied, error.message());
-    return;
-  }
-  const bool is_plain = operation->as<Acquiring>() != nullptr && operation->spec.is_plain();
-  const bool is_too_new = !is_plain && context_.feature_level < kModesFeatureLevel;
-  Fail(*operation, AcquireStatus::kInvalid,
-       absl::StrCat(error.message(), is_too_new ? kTooNew : ""));
+  const bool is_denied = error.code() == pb::ERROR_CODE_PERMISSION_DENIED;
+  Fail(*operation, is_denied ? AcquireStatus::kDenied : AcquireStatus::kInvalid, error.message());
 }
 
 // Called when the final outcome arrives in another frame than the reply to the acquire request.

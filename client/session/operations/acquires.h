@@ -80,7 +80,6 @@ class Acquires {
   }
 
  private:
-  [[nodiscard]] bool WaitsForFeatureLevel(AcquireSpec& spec) const;
   void Report(OperationId acquire, AcquireStatus status, absl::string_view message,
               int64_t retry_after_ms = 0);
   // Ends the operation without a grant.

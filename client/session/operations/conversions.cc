@@ -75,7 +75,6 @@ void Conversions::OnGranted(Operation& conversion, const pb::Grant& grant) {
     hold.grant.fence_floor = FencingToken(grant.fence_floor());
     if (grant.is_wanted()) MarkWanted(*held, context_.actions);
   }
-  context_.feature_level = std::max(context_.feature_level, kModesFeatureLevel);
   Finish(conversion, ConvertStatus::kConverted);
 }
 

@@ -73,7 +73,6 @@ void Operations::EndAll() {
   for (Operation& operation : table_.slots()) End(operation);
   queue_.Clear();
   sender_.Clear();
-  value_changes_.Clear();
   reconciler_.Clear();
   context_.acknowledgements.clear();
   window_ = RequestWindow();
@@ -114,7 +113,6 @@ void Operations::EndAllButGrantsOnTheWay() {
       End(operation);
     }
   }
-  value_changes_.Clear();
 }
 
 // ---- Sending
@@ -126,14 +124,11 @@ void Operations::OnNewLink(size_t in_flight_max) {
 
 void Operations::SendDue(LocalTime now) {
   sender_.Resend(now);
-  value_changes_.ResolveDeferred();
   sender_.SendUrgent(now);
   acquires_.SendQueued(now);
 }
 
 FirstAcquire Operations::TakeFirstAcquire(LocalTime now) {
-  // A cluster that accepts such an open is beyond this level.
-  context_.feature_level = std::max(context_.feature_level, kModesFeatureLevel);
   const Operation* const first = queue_.front();
   if (first == nullptr || !window_.last().is_zero()) return {};
   acquires_.TakeQueued(now);
@@ -141,13 +136,9 @@ FirstAcquire Operations::TakeFirstAcquire(LocalTime now) {
 }
 
 Stake Operations::stake() const {
-  const Operation* const next = queue_.front();
-  const bool needs_level =
-      value_changes_.has_deferred() || (next != nullptr && next->spec.may_deadlock);
   Stake stake{.can_be_lost = table_.size() > queue_.size(),
               .has_holds = hold_count() > 0,
-              .unanswered_since = window_.in_flight_since(),
-              .needs_feature_level = needs_level && context_.feature_level == 0};
+              .unanswered_since = window_.in_flight_since()};
   const Request* const oldest = window_.Oldest();
   if (oldest != nullptr && oldest->in_flight) stake.oldest_sent_at = oldest->sent_at;
   return stake;

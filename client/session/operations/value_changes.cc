@@ -1,6 +1,5 @@
 #include "client/session/operations/value_changes.h"
 
-#include <cstddef>
 #include <utility>
 #include <variant>
 
@@ -33,7 +32,7 @@ OperationId ValueChanges::Start(LocalTime now, OperationId hold, std::string val
     if (Operation* const previous = table_.Find(std::exchange(holding->last_value_change, id))) {
       std::get<SettingValue>(previous->state).next = id;
     } else {
-      Queue(id);
+      sender_.QueueUrgent(RequestKind::kSetValue, id);
     }
   }
   return id;
@@ -46,8 +45,6 @@ void ValueChanges::OnReply(Operation& change, SetValueStatus status,
   if (status == SetValueStatus::kNotHeld && held != nullptr &&
       conversions_.Retarget(*held, &setting.target)) {
     sender_.QueueUrgent(RequestKind::kSetValue, change.id);
-  } else if (status == SetValueStatus::kLimit && limit_message.empty()) {  // from an older node
-    Finish(change, status, "the cluster has no room for more values");
   } else {
     Finish(change, status, limit_message);
   }
@@ -60,28 +57,6 @@ void ValueChanges::OnTimeout(Operation& change) {
 void ValueChanges::OnSessionEnded(Operation& change) {
   Report(change, SetValueStatus::kSessionLost);
   table_.Remove(change);
-}
-
-void ValueChanges::ResolveDeferred() {
-  if (context_.feature_level == 0) return;
-  // Finish() may append the next change of the same hold.
-  for (size_t i = 0; i < deferred_.size(); ++i) {
-    const OperationId id = deferred_[i];
-    if (context_.feature_level >= kModesFeatureLevel) {
-      sender_.QueueUrgent(RequestKind::kSetValue, id);
-    } else {
-      Finish(*table_.Find(id), SetValueStatus::kUnavailable);
-    }
-  }
-  deferred_.clear();
-}
-
-void ValueChanges::Queue(OperationId change) {
-  if (context_.feature_level >= kModesFeatureLevel) {
-    sender_.QueueUrgent(RequestKind::kSetValue, change);
-  } else {
-    deferred_.push_back(change);
-  }
 }
 
 // The caller receives only the first result.
@@ -99,7 +74,7 @@ void ValueChanges::Finish(Operation& change, SetValueStatus status, absl::string
   Report(change, status, message);
   const OperationId next = std::get<SettingValue>(change.state).next;
   table_.Remove(change);
-  if (table_.Find(next) != nullptr) Queue(next);
+  if (table_.Find(next) != nullptr) sender_.QueueUrgent(RequestKind::kSetValue, next);
 }
 
 }  // namespace lockd::client

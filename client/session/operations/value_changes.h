@@ -1,8 +1,7 @@
 // ValueChanges: the operations that replace the value of a hold.
 //
 // Each hold has at most one change in flight, so that its changes take effect in the order of the
-// calls. No change is sent before the cluster's feature level is known, because a server below
-// level 2 would close the connection.
+// calls.
 //
 // Functions that take a `change` require an operation in the state SettingValue.
 //
@@ -11,7 +10,6 @@
 #define LOCKD_CLIENT_SESSION_OPERATIONS_VALUE_CHANGES_H_
 
 #include <string>
-#include <vector>
 
 #include "absl/strings/string_view.h"
 #include "client/session/context.h"
@@ -39,16 +37,7 @@ class ValueChanges {
   // Reports kSessionLost to the caller and removes the change.
   void OnSessionEnded(Operation& change);
 
-  // Returns true if some change waits for the feature level.
-  [[nodiscard]] bool has_deferred() const { return !deferred_.empty(); }
-  // Once the feature level is known, queues the changes that have waited for it. Below level 2,
-  // they fail with kUnavailable instead.
-  void ResolveDeferred();
-  // Forgets the deferred changes after all changes have been removed.
-  void Clear() { deferred_.clear(); }
-
  private:
-  void Queue(OperationId change);
   void Report(Operation& change, SetValueStatus status, absl::string_view message = {});
   void Finish(Operation& change, SetValueStatus status, absl::string_view message = {});
 
@@ -56,7 +45,6 @@ class ValueChanges {
   OperationTable& table_;
   RequestSender& sender_;
   const Conversions& conversions_;
-  std::vector<OperationId> deferred_;
 };
 
 }  // namespace lockd::client

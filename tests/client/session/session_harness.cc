@@ -284,14 +284,6 @@ void SessionHarness::CancelReply(const Sent<pb::CancelRequest>& request, uint64_
   Reply(Opcode::kCancel, request.request_id, reply);
 }
 
-void SessionHarness::TellFeatureLevel(uint64_t level) {
-  pb::StatusReply status;
-  pb::MetricReading& metric = *status.add_metrics();
-  metric.set_name("feature_level");
-  metric.set_value(level);
-  Reply(Opcode::kStatus, members_request_id_, status);
-}
-
 pb::AcquireOutcome SessionHarness::MakeOutcome(uint64_t acquire_id, pb::AcquireResult result,
                                                uint64_t token) {
   pb::AcquireOutcome outcome;

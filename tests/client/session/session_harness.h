@@ -146,8 +146,6 @@ class SessionHarness {
                      pb::SetValueResult result = pb::SET_VALUE_RESULT_DONE);
   // `token`: not 0 when it was too late, and the acquire is granted.
   void CancelReply(const Sent<pb::CancelRequest>& request, uint64_t token = 0);
-  // Answers the question who the members are, with nothing but this.
-  void TellFeatureLevel(uint64_t level);
   static pb::HoldMarks Revoked(uint64_t acquire_id);
   static pb::HoldMarks Wanted(uint64_t acquire_id);
   // Pushes.

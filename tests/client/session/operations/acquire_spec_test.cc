@@ -177,8 +177,7 @@ TEST(AcquireSpec, WhatNoServerTakesIsRefusedWithItsReason) {
   for (const auto& [spec, why] : refused) EXPECT_THAT(WhyInvalid(spec), HasSubstr(why));
 }
 
-// Released servers refuse fields that they do not know.
-TEST(RequestEncoder, APlainRequestHasTheBytesOfTheFirstRelease) {
+TEST(RequestEncoder, APlainRequestHasOnlyItsOwnFields) {
   RequestEncoder encoder;
   std::string used;  // earlier requests must not affect the encoding
   encoder.Acquire(used, kHead, MakeAcquireSpec(Everything()), 5s);

@@ -96,7 +96,7 @@ TEST_F(OpenWithAcquire, AGrantWithoutASessionIsNotDelivered) {
   ExpectSeparateAcquire(Greet(), true);
 }
 
-TEST_F(OpenWithAcquire, AnOlderClusterGetsSeparateRequests) {
+TEST_F(OpenWithAcquire, AHelloWithoutAnIndexLeadsToSeparateRequests) {
   open_index = 0;
   ExpectSeparateAcquire(Start(), false);
 }

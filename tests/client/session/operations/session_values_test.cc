@@ -5,7 +5,6 @@ namespace lockd::client {
 namespace {
 
 using ::testing::HasSubstr;
-using ::testing::Not;
 
 LockRequest WithValue(const std::string& value) {
   return {.claims = {{"leader"}}, .value = value};
@@ -165,18 +164,14 @@ TEST(SessionModes, ARequestThatNoServerTakesIsNotSent) {
   EXPECT_TRUE(harness.NothingSent());
 }
 
-TEST(SessionModes, AnOldClusterRefusesThemWithAHint) {
+TEST(SessionModes, ARejectedRequestHasTheServersMessage) {
   SessionHarness harness;
   harness.Open();
   const OperationId several = harness.Acquire({.claims = {{"a"}, {"b"}}});
   harness.Error(Opcode::kAcquire, harness.Take<pb::AcquireRequest>().request_id,
                 pb::ERROR_CODE_INVALID_ARGUMENT);
   EXPECT_EQ(harness.Done(several).status, AcquireStatus::kInvalid);
-  EXPECT_THAT(harness.Done(several).message, HasSubstr("feature level 2"));
-  const OperationId plain = harness.Acquire("a", 0);
-  harness.Error(Opcode::kAcquire, harness.Take<pb::AcquireRequest>().request_id,
-                pb::ERROR_CODE_INVALID_ARGUMENT);
-  EXPECT_THAT(harness.Done(plain).message, Not(HasSubstr("feature level")));
+  EXPECT_EQ(harness.Done(several).message, "says the server");
 }
 
 TEST(SessionValues, EachResultHasItsStatus) {
@@ -316,27 +311,11 @@ TEST(SessionValues, EndWithTheSession) {
   EXPECT_EQ(harness.ValueDone(harness.SetValue(hold, "four")), SetValueStatus::kSessionLost);
 }
 
-// An old server closes the connection on each attempt to change a value. The grant of a plain
-// acquire does not reveal whether the server is old.
-TEST(SessionValues, AreSentOnlyToAClusterThatIsKnownToTakeThem) {
-  for (const uint64_t level : {1U, 2U}) {
-    SessionHarness harness;
-    harness.Open();
-    const OperationId hold = harness.AcquireAndGrant("a", 42);
-    const OperationId change = harness.SetValue(hold, "one");
-    const OperationId next = harness.SetValue(hold, "two");
-    EXPECT_TRUE(harness.NothingSent());
-    ASSERT_NE(harness.members_request_id(), 0u);
-    harness.TellFeatureLevel(level);
-    if (level == 1) {
-      EXPECT_EQ(harness.ValueDone(change), SetValueStatus::kUnavailable);
-      EXPECT_EQ(harness.ValueDone(next), SetValueStatus::kUnavailable);
-      EXPECT_TRUE(harness.NothingSent());
-      EXPECT_EQ(harness.ValueDone(harness.SetValue(hold, "x")), SetValueStatus::kUnavailable);
-    } else {
-      EXPECT_EQ(harness.Take<pb::SetValueRequest>().message.value(), "one");
-    }
-  }
+TEST(SessionValues, TheFirstOneOfAPlainHoldIsSentAtOnce) {
+  SessionHarness harness;
+  harness.Open();
+  harness.SetValue(harness.AcquireAndGrant("a", 42), "one");
+  EXPECT_EQ(harness.Take<pb::SetValueRequest>().message.value(), "one");
 }
 
 }  // namespace

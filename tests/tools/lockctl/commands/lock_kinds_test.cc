@@ -279,23 +279,5 @@ TEST_F(LockKinds, ALeaderThatHasLostIsElectedAgainIfItWants) {
   EXPECT_THAT(leader.Await(), AnyOf(128 + SIGTERM, 122)) << leader.error();
 }
 
-TEST(LockKindsOfOldClusters, AreRefusedInOneLine) {
-  Cluster cluster(1, {"--feature-level-max", "1"});
-  cluster.StartAll();
-  cluster.WaitForLeader();
-  const Words environment = {"LOCKD_ENDPOINTS=" + cluster.endpoints()};
-  for (const Words& flags :
-       {Words{"--shared"}, Words{"b"}, Words{"--value", "v"}, Words{"--at-least", "1s"}}) {
-    Words words = {"lock", "a"};
-    words.insert(words.end(), flags.begin(), flags.end());
-    words.insert(words.end(), {"--", "true"});
-    const ProcessResult result =
-        testing::RunProcess("lockctl", words, {.environment = environment});
-    EXPECT_EQ(result.exit_status, 4) << result.error;
-    EXPECT_THAT(result.error, AllOf(StartsWith("lockctl: cannot lock a"), HasSubstr("level 2")));
-    EXPECT_EQ(std::count(result.error.begin(), result.error.end(), '\n'), 1) << result.error;
-  }
-}
-
 }  // namespace
 }  // namespace lockd::e2e

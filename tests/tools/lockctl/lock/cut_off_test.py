@@ -65,14 +65,6 @@ class CutOffTest(LockctlTest):
         waiter.exits(128 + signal.SIGTERM)
         self.assertEqual(self.previous(), "revoked")
 
-    def test_an_older_cluster_gets_a_plain_close(self) -> None:
-        self.cluster = Cluster(self, 1, SMALL_LOG, "--feature-level-max=4")
-        self.assertEqual(self.crash(signal.SIGKILL).err, "")
-        self.assertEqual(self.previous(), "released")
-        self.hold("a")
-        self.start("lock", "a", *STEADY, "--try", "--", "true").exits(124)
-        self.assertEqual(len(self.read("sessions")), 1)
-
     def test_a_job_that_is_stopped_in_an_outage_is_unknown(self) -> None:
         job = self.start("lock", "a", "--ttl=10m", "--grace=20s", "--timeout=1m", *JOB).expect("previous=")
         self.cluster.nodes[0].send_signal(signal.SIGSTOP)
