@@ -31,7 +31,7 @@ static_assert(kHoldEnds.size() == LOCKD_END_UNKNOWN + 1 &&
               kHoldEnds[LOCKD_END_MAX_HOLD].end == HoldEnd::kMaxHold &&
               kHoldEnds[LOCKD_END_UNKNOWN].end == HoldEnd::kUnknown);
 
-// The sizes in the first version of the C API. They stay the same when a field is added.
+// The smallest sizes that a program may pass. They stay the same when a field is added.
 constexpr size_t kClientOptionsSizeMin =
     offsetof(lockd_client_options, timeout_ms) + sizeof(int64_t);
 constexpr size_t kAcquireOptionsSizeMin = offsetof(lockd_acquire_options, cancel) + sizeof(void*);

@@ -28,7 +28,7 @@ struct ExplainedLock {
 // Returns "free", "held" or "delayed". A lock is delayed if all its holds have ended, but a
 // lock-delay or `at_least` still blocks the name.
 [[nodiscard]] const char* StatusOf(const LockRecord& lock);
-// Returns the oldest hold. The lock must be held.
+// Returns the oldest hold, or an empty record if the lock is free.
 [[nodiscard]] HoldRecord FirstHold(const LockRecord& lock);
 // Returns "held", "reserved", "delayed" or "revoked".
 [[nodiscard]] const char* StateOf(const HoldRecord& hold);

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import lockd
-from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
+from nodes import BIN, TIMEOUT, SecureCluster, eventually
 
 PAGE = (Path(__file__).resolve().parents[2] / "docs/operations/several-clusters.md").read_text()
 DELAY = 2.0
@@ -163,10 +163,6 @@ class TokenFloorTest(unittest.TestCase):
         cluster.stop(0)
         cluster.start(0)
         self.assertEqual(cluster.ask("token-floor"), f"{higher}\n")
-
-    def test_below_feature_level_three(self):
-        cluster = Cluster(self, 1, "--feature-level-max=2")
-        self.assert_refused(cluster.lockctl("raise-token-floor", "5"), "needs feature level 3")
 
 
 unittest.main()

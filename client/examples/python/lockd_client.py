@@ -74,8 +74,8 @@ class Session:
         self.received, self.request_id = b"", -1
         hello = pb.ClientHello(magic=0x314C43444B434F4C, version_min=1, version_max=1, features=1, cluster_id=self.home)
         node = self.ask(HELLO, hello, pb.ServerHello)
-        if node.features != 1 or node.cluster_id == 0:
-            raise OSError("this node is too old for simple clients, or belongs to no cluster yet")
+        if node.cluster_id == 0:
+            raise OSError("this node belongs to no cluster yet")
         self.home = node.cluster_id
         if self.id == 0:
             request = pb.OpenSessionRequest(nonce=self.nonce, ttl_ms=int(self.ttl_s * 1000), owner_id=self.owner)

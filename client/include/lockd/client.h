@@ -218,8 +218,8 @@ class Client {
 
   // void(absl::StatusOr<ResumedSession>). Takes over a session and its locks, with a ticket from
   // Session::WriteTicket. Fails with FailedPrecondition if the ticket was already used, NotFound if
-  // the session has ended, InvalidArgument if the ticket is malformed or the cluster is below
-  // feature level 2, and Unavailable if no leader replies within the TTL.
+  // the session has ended, InvalidArgument if the ticket is malformed, and Unavailable if no
+  // leader replies within the TTL.
   //
   // After Cancelled, the ticket is unused. Once a node has answered, the call ignores
   // cancellation, because giving up could lose the locks.
@@ -281,7 +281,7 @@ class Client {
 
   // void(absl::StatusOr<UnlockRecord>). Ends the hold of another client, or frees a delayed name.
   // The next waiter gets the lock when the holder has confirmed the loss, or after the TTL of the
-  // holder's session at the latest. Needs a cluster at feature level 2.
+  // holder's session at the latest.
   template <typename CompletionToken = internal::DefaultToken>
   auto Unlock(std::string name, UnlockOptions options, CompletionToken&& token = {}) {
     return InitiateCall<internal::UnlockCall, absl::StatusOr<UnlockRecord>>(

@@ -27,8 +27,7 @@
 // Each campaign opens a new session at the client's endpoints, so an election can continue in a
 // cluster that was restored from a backup. To prevent that, set SessionOptions::cluster_id.
 //
-// Publishing a value needs a cluster at feature level 2 (lock_mode.h). The client must outlive the
-// election.
+// The client must outlive the election.
 //
 // Threading: any, but one Run at a time.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_LEADER_ELECTION_H_

@@ -18,8 +18,6 @@
 // With g++ 12, store the request in a variable before a co_await. That compiler destroys an
 // aggregate with strings twice if the aggregate is created inside the expression.
 //
-// Several names, and a value, need a cluster at feature level 2 (lock_mode.h).
-//
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_LOCK_REQUEST_H_
 #define LOCKD_CLIENT_INCLUDE_LOCKD_LOCK_REQUEST_H_
@@ -142,7 +140,7 @@ struct LockRequest {
   // keeps waiting. The callback runs at most once, and only for a cycle at the request's first name
   // in byte order. A blocking Acquire runs the callback in the calling thread.
   std::function<void(const std::string& cycle)> on_deadlock{};
-  // As ClientOptions::trace_id, for this request only. Nodes of version 0.1.0 reject it.
+  // As ClientOptions::trace_id, for this request only.
   std::string trace_id{};
 };
 

@@ -90,7 +90,7 @@ class Lockable : public internal::TimedLockable<Lockable> {
 };
 
 // A read-write lock: lock() is exclusive, and lock_shared() admits other readers. A reader may call
-// lock_shared() again, but not lock(). Needs a cluster at feature level 2 (lock_mode.h).
+// lock_shared() again, but not lock().
 class SharedLockable : public Lockable {
  public:
   using Lockable::Lockable;

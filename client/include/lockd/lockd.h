@@ -67,7 +67,7 @@ enum {
 const char* lockd_last_error(void);
 // Returns a constant string, such as "timed out".
 const char* lockd_status_name(lockd_status status);
-// Returns the version of the library, such as "0.3.0".
+// Returns the version of the library, such as "0.9.0".
 const char* lockd_version(void);
 
 // ---- Cancelling
@@ -102,7 +102,6 @@ typedef struct lockd_client_options {
   int64_t grace_ms;
   // How long a call that does not wait for a lock waits for its reply; default 5 s.
   int64_t timeout_ms;
-  // The remaining fields exist since version 0.5.0.
   // Receives the warnings that would otherwise go to stderr, such as that of a lost lock. It runs on a
   // thread of the library, as the notifications below do, and lockd_client_close waits for it.
   lockd_warning_callback on_warning;
@@ -189,7 +188,7 @@ LOCKD_MUST_CHECK lockd_status lockd_acquire_all(lockd_client* client, const lock
 LOCKD_MUST_CHECK lockd_status lockd_convert(lockd_lock* lock, lockd_mode mode, int64_t wait_ms,
                                             lockd_cancel* cancel);
 // Makes the lock belong to no thread. Call it before you pass the handle to another thread or task.
-// The caller can then wait for the same name without LOCKD_DEADLOCK. Since version 0.4.0.
+// The caller can then wait for the same name without LOCKD_DEADLOCK.
 lockd_status lockd_hand_on(lockd_lock* lock);
 // Releases the lock and frees the handle, whatever the result. Returns LOCKD_LOST if the lock may
 // have ended earlier, which includes a session that is lost before the reply arrives. Otherwise
@@ -247,7 +246,7 @@ typedef int lockd_state;
 enum { LOCKD_STATE_HEALTHY = 0, LOCKD_STATE_JEOPARDY = 1, LOCKD_STATE_LOST = 2 };
 typedef void (*lockd_state_callback)(lockd_lock* lock, lockd_state state, void* context);
 // Unlike the others, this callback runs at every change, in order and one call at a time: jeopardy,
-// healthy after each recovery, and lost as the last. Since version 0.5.0.
+// healthy after each recovery, and lost as the last.
 LOCKD_MUST_CHECK lockd_status lockd_on_change(lockd_lock* lock, lockd_state_callback callback,
                                               void* context);
 

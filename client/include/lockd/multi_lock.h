@@ -11,7 +11,7 @@
 // step is a request to the cluster, and each restart loses its place in the queues. MultiLock sends
 // one request for all its names.
 //
-// Sessions, loss and errors work as lockable.h describes. Needs a cluster at feature level 2.
+// Sessions, loss and errors work as lockable.h describes.
 //
 // Threading: any. Threads may share one object. It has one owner at a time, as std::timed_mutex
 // has, even if its claims are all shared.

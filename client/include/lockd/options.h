@@ -95,8 +95,7 @@ struct ClientOptions {
 inline constexpr std::chrono::milliseconds kTry{0};
 inline constexpr std::chrono::milliseconds kWaitWithoutLimit = std::chrono::milliseconds::max();
 
-// All fields except the first two need a cluster at feature level 2 (lock_mode.h). For a `wait` of
-// another duration type or a deadline, see time_to_wait.h.
+// For a `wait` of another duration type or a deadline, see time_to_wait.h.
 struct AcquireOptions {
   std::chrono::milliseconds wait = kWaitWithoutLimit;
   std::chrono::milliseconds max_hold{0};  // the server ends the hold after this long; 0: never
@@ -137,9 +136,9 @@ struct ReadOptions {
   // and the read is linearizable.
   bool stale = false;
   std::chrono::milliseconds timeout{5'000};
-  // The number of waiters that GetLock lists, at most 100. Nodes of version 0.1.0 accept only 0.
+  // The number of waiters that GetLock lists, at most 100.
   uint32_t queue_max = 0;
-  // The number of ended holds that GetLock lists, at most 10. Nodes of version 0.1.0 accept only 0.
+  // The number of ended holds that GetLock lists, at most 10.
   uint32_t ends_max = 0;
 };
 

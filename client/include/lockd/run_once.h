@@ -26,7 +26,7 @@
 // With `until_done`, schedule the program more often than the job, such as every 10 minutes.
 //
 // From a shell, `lockctl lock NAME --try --at-least 23h -- COMMAND` works like RunOnce without
-// `until_done`. Both need a cluster at feature level 2 (lock_mode.h).
+// `until_done`.
 //
 // Threading: any. The job runs in the calling thread.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_RUN_ONCE_H_

@@ -146,7 +146,7 @@ class Session {
   //
   // A ticket is a secret that gives access to the session. It is text without spaces, and works
   // once. The result is FailedPrecondition, and nothing changes, if the session is not open or a
-  // lock is being converted. Needs a cluster at feature level 2.
+  // lock is being converted.
   template <typename CompletionToken = internal::DefaultToken>
   auto WriteTicket(CompletionToken&& token = {}) const {
     return Initiate<absl::StatusOr<std::string>>(&internal::WriteTicket,

@@ -29,8 +29,8 @@ void Encode(RequestKind kind, const Operation& operation, const MutationHead& he
     }
     case RequestKind::kRelease: {
       const auto& release = std::get<Releasing>(operation.state);
-      // Servers below feature level 2 understand only a release by name and token. They never
-      // report a crash, whose record an unused release preserves.
+      // A release by name shows the name in the node's trace of requests. Only a release by id is
+      // marked as unused, which preserves the record of a crash.
       const bool keeps_crash =
           release.is_unused && release.hold.grant.previous != HoldEnd::kReleased;
       if (operation.spec.is_plain() && !release.needs_id && !keeps_crash) {

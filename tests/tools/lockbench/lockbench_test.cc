@@ -333,7 +333,7 @@ TEST(ServerCost, CommitsAreThoseOfTheLeaderAndBytesTheMeanOfTheNodes) {
   EXPECT_EQ(json["written_bytes_per_cycle"], 200);
   EXPECT_EQ(json["written_bytes_per_s"], 500);
 
-  before.nodes[1] = node(2, 40, 0);  // an older version
+  before.nodes[1] = node(2, 40, 0);  // a node that cannot read its counters
   after.nodes[1] = node(2, 69, 0);
   after.cycles = 0;
   measurement.server = ComputeServerCost(before, after);

@@ -37,13 +37,7 @@ class Workloads : public ::testing::Test {
  protected:
   Workloads() {
     cluster_.StartAllAlike();
-    // Shared locks need feature level 2, which a new cluster reaches a moment after its election.
-    BlockingClient client(cluster_.client_options());
-    const absl::StatusOr<BlockingSession> session = client.OpenSession();
-    EXPECT_TRUE(session.ok() && Eventually([&] {
-                  return session->Acquire("ready", {.mode = LockMode::kShared}).status ==
-                         AcquireStatus::kGranted;
-                }));
+    cluster_.WaitForLeader();
   }
 
   Json Measure(const Words& words) {

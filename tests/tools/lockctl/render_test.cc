@@ -215,20 +215,20 @@ TEST(LockctlRender, ANodeThatDoesNotAnswerShowsItsAddressOnce) {
 }
 
 TEST(LockctlRender, AFeatureLevelShowsWhatHoldsItBack) {
-  EXPECT_EQ(ToJson(FeatureLevelRecord{2, ""}).dump(), R"({"feature_level":2,"held_back_by":null})");
-  EXPECT_EQ(ToJson(FeatureLevelRecord{1, "node 3 is unreachable"})["held_back_by"],
+  EXPECT_EQ(ToJson(FeatureLevelRecord{6, ""}).dump(), R"({"feature_level":6,"held_back_by":null})");
+  EXPECT_EQ(ToJson(FeatureLevelRecord{6, "node 3 is unreachable"})["held_back_by"],
             "node 3 is unreachable");
-  EXPECT_EQ(ToText(FeatureLevelRecord{2, ""}), "the cluster is at feature level 2\n");
+  EXPECT_EQ(ToText(FeatureLevelRecord{6, ""}), "the cluster is at feature level 6\n");
 }
 
 TEST(LockctlRender, ANodeShowsWhatAnOperatorShouldKnow) {
   NodeStatus status;
-  status.notices = {"feature level 2 is blocked: node 3 is unreachable"};
+  status.notices = {"feature level 7 is blocked: node 3 is unreachable"};
   const cli::NodeReport report{"127.0.0.1:7430", NodeId(2), status};
   EXPECT_THAT(ToText(std::vector{report}),
-              HasSubstr("\nfeature level 2 is blocked: node 3 is unreachable\n"));
+              HasSubstr("\nfeature level 7 is blocked: node 3 is unreachable\n"));
   EXPECT_EQ(ToJson(report)["notices"].dump(),
-            R"(["feature level 2 is blocked: node 3 is unreachable"])");
+            R"(["feature level 7 is blocked: node 3 is unreachable"])");
 }
 
 }  // namespace

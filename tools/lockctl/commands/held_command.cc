@@ -30,7 +30,7 @@ std::string TakeText(const std::string& text, size_t bytes_max, std::string* tak
 const char kHeldStatuses[] =
     "The exit status is that of the command, or one of these:\n\n"
     "  2      usage error\n"
-    "  4      the policy denies the request, or the cluster is too old for it\n"
+    "  4      the policy denies the request\n"
     "  122    the lock was lost, or the command was stopped to prevent that\n"
     "  123    lockctl or the cluster failed\n"
     "  124    the lock was busy (--try, --wait); see --conflict-exit-code\n"

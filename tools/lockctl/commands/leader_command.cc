@@ -63,7 +63,7 @@ CLI::App& RaiseCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
       "raise-feature-level",
       "Finishes an upgrade by enabling the features of the new version. Afterwards, older versions "
       "of lockd cannot join the cluster, so you cannot roll back.\n\n"
-      "Each run raises the feature level by one. It never rises without this command. "
+      "Each run raises the feature level by one. "
       "The exit status is 4 if a node is unreachable or still runs an older version.");
   AddCommonFlags(app, arguments);
   return app;

@@ -20,11 +20,11 @@ constexpr char kTokenFloorAbout[] =
     "Prints the token floor. No fencing token that the cluster has granted is greater, and every "
     "later one is.\n\n"
     "The command also waits for all requests that the leader has already accepted. It needs "
-    "feature level 3 and the right `members`.";
+    "the right `members`.";
 constexpr char kRaiseTokenFloorAbout[] =
     "Makes all later fencing tokens of the cluster greater than TOKEN, and prints the new floor. "
     "Use it before you move names here from another cluster. It never lowers the floor.\n\n"
-    "The command needs feature level 3 and the right `members`. The exit status is 4 if TOKEN is "
+    "The command needs the right `members`. The exit status is 4 if TOKEN is "
     "ahead of the leader's clock, because the cluster could then grant lower tokens after a "
     "restore. See docs/operations/several-clusters.md in the manual.";
 

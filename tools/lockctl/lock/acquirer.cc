@@ -179,7 +179,7 @@ void Acquirer::OnWaited(internal::WaitResult result) {
 }
 
 void Acquirer::OnUnopened(const internal::WaitResult& result) {
-  // The cluster may be below feature level 4, or have a higher minimum TTL.
+  // The cluster may have a higher minimum TTL.
   if (absl::IsInvalidArgument(result.open_error) && confirm_within_ != milliseconds(0)) {
     confirm_within_ = milliseconds(0);
     MakeSource();

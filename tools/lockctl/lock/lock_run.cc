@@ -279,7 +279,7 @@ DeathReport LockRun::MakeDeathReport() const {
   if (lock_.has_grace) return nullptr;
   return [this, session = hold_.session.id(),
           nonce = internal::Internals::OwnerOf(hold_.session)->core()->validity()->nonce] {
-    // After a failure, such as in an older cluster, the session's own grace applies.
+    // After a failure, the session's own grace applies.
     internal::AbandonSession(*shared_, session, nonce, kGraceAfterDeath).IgnoreError();
   };
 }

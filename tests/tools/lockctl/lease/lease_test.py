@@ -1,14 +1,8 @@
-"""Tests lockctl acquire, renew and release against real nodes. Each test runs in a thread of its own.
-
-If LOCKD_RELEASED_BIN names a folder with lockd 0.2.0, one test uses it. Otherwise --feature-level-max stands in for it.
-"""
-import os
-
-RELEASED = os.environ.get("LOCKD_RELEASED_BIN")  # Importing `nodes` removes the variable.
-
+"""Tests lockctl acquire, renew and release against real nodes. Each test runs in a thread of its own."""
 import base64
 import concurrent.futures
 import json
+import os
 import re
 import signal
 import subprocess
@@ -72,11 +66,6 @@ class FormingRelay(Relay):
             yield frame
 
 
-class OldCluster(Cluster):
-    def start(self, node, *flags, programs=None):
-        super().start(node, *([] if RELEASED else ["--feature-level-max=2"]), programs=Path(RELEASED) if RELEASED else None)
-
-
 class LeaseTest(LockctlTest):
     def setUp(self):
         """Each test calls `use` for the cluster that it needs."""
@@ -85,6 +74,10 @@ class LeaseTest(LockctlTest):
         self.cluster = cluster or Cluster(self, 1, SMALL_LOG)
         self.file = self.cluster.folder / "lease"
         return self.cluster
+
+    def give_unconfirmed_leases_their_whole_ttl(self):
+        """The cluster then refuses the short TTL that lockctl asks for until it has written the file."""
+        self.cluster.ask("settings", "set", "session_ttl_ms_min=20000")
 
     def ends(self, status, *words, file="lease", who="admin", says=""):
         done = self.cluster.lockctl(*words, f"--lease-file={file}", who=who)
@@ -148,8 +141,9 @@ class LeaseTest(LockctlTest):
         self.use()
         self.check_life_cycle()
 
-    def test_leases_work_with_the_previous_release(self):
-        self.use(OldCluster(self, 1, SMALL_LOG))
+    def test_leases_work_with_a_high_minimum_ttl(self):
+        self.use()
+        self.give_unconfirmed_leases_their_whole_ttl()
         self.check_life_cycle()
 
     def test_json_describes_a_lease_on_several_names(self):
@@ -208,8 +202,8 @@ class LeaseTest(LockctlTest):
         self.cluster.ask("session", "end", session, "--now")
         self.ends(0, *again)
 
-    def wait_into_an_outage(self, *flags):
-        cluster = self.use(Cluster(self, 3, SMALL_LOG, *flags))
+    def wait_into_an_outage(self):
+        cluster = self.cluster
         leader = cluster.leader()
         followers = [cluster.nodes[(leader + step) % 3] for step in (1, 2)]
         waiter = self.waiter("--wait=10s", "--timeout=5s")
@@ -218,10 +212,13 @@ class LeaseTest(LockctlTest):
         return waiter
 
     def test_a_wait_that_ends_during_an_outage_does_not_report_busy(self):
+        self.use(Cluster(self, 3, SMALL_LOG))
         self.wait_into_an_outage().exits(123)
 
     def test_an_unconfirmed_withdrawal_is_reported_if_the_request_has_its_whole_ttl(self):
-        self.wait_into_an_outage("--feature-level-max=3").exits(123).expect("may still be granted")
+        self.use(Cluster(self, 3, SMALL_LOG))
+        self.give_unconfirmed_leases_their_whole_ttl()
+        self.wait_into_an_outage().exits(123).expect("may still be granted")
 
     def test_max_hold_ends_a_lease_that_is_renewed(self):
         self.use()
@@ -372,7 +369,8 @@ class LeaseTest(LockctlTest):
         self.ends(0, "release")
 
     def test_each_command_outlasts_a_silence_that_its_lease_survives(self) -> None:
-        self.use(Cluster(self, 1, SMALL_LOG, "--feature-level-max=3"))  # An unconfirmed lease has its whole TTL.
+        self.use()
+        self.give_unconfirmed_leases_their_whole_ttl()
         self.acquire("a", file="a")
         self.acquire("b", file="b")
         relay = FreezingRelay(self, lambda frame: frame[8] == ATTACH)

@@ -3,7 +3,7 @@ import signal
 
 from forwarder import Forwarder
 from lockctl_runs import HOLD, SMALL_LOG, STEADY, LockctlTest, Run, run_side_by_side
-from nodes import Cluster, eventually
+from nodes import eventually
 
 # The grace ends the session for lockctl. A node that was killed sees no connection close, and keeps it for the TTL.
 SOON_LOST = ("--ttl=10m", "--grace=8s")

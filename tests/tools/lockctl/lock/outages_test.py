@@ -95,10 +95,6 @@ class OutagesTest(LockctlTest):
     def test_a_grace_that_was_given_applies_in_full(self):
         self.assertGreaterEqual(self.seconds_until_the_next_holder("a", self.start_job("a", "--grace=10s")[0]), 10)
 
-    def test_the_grace_applies_in_an_older_cluster(self):
-        self.cluster = Cluster(self, 1, SMALL_LOG, "--feature-level-max=4")
-        self.assertGreaterEqual(self.seconds_until_the_next_holder("a", self.start_job("a")[0]), 10)
-
     def test_a_revocation_is_confirmed_only_when_the_job_is_dead(self):
         for flags in ((), ("--lock-delay=1m",)):
             job = self.start("lock", "a", *STEADY, *flags, "-c", "echo $PPID up; exec cat").expect("up\n")

@@ -155,9 +155,9 @@ class SnapshotTest(LockctlTest):
         self.fails(f"{SAVE} - >/dev/full", 4, "No space left")
         self.fails(f"{SAVE} - --timeout 100ms --endpoints {free_address(self)}", 3, "no snapshot was saved")
 
-    def test_only_a_saved_backup_counts_at_any_feature_level(self):
-        for level, target in ((4, "backup"), (5, "backup"), (5, "- >backup")):
-            self.cluster = Cluster(self, 1, f"--feature-level-max={level}")
+    def test_only_a_saved_backup_counts(self):
+        for target in ("backup", "- >backup"):
+            self.cluster = Cluster(self, 1)
             self.fails(f"{SAVE} - >/dev/full", 4, "No space left")
             # Before main, ThreadSanitizer writes a file into TMPDIR, if that exists.
             self.fails(f"ulimit -f 0; TMPDIR=missing {SAVE} backup", 4, "File too large")
