@@ -344,6 +344,7 @@ void SessionCore::GiveBackIfDropped() {
 
 void SessionCore::CarryOut(LocalTime now, SessionActions& actions) {
   links_.CarryOut(actions);
+  if (actions.version_warning.has_value()) loop_.warnings->WarnOfVersion(*actions.version_warning);
 
   // What the handles show comes before anybody is told: who is told looks at them.
   MakeLocks(actions);

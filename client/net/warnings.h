@@ -4,6 +4,7 @@
 #ifndef LOCKD_CLIENT_NET_WARNINGS_H_
 #define LOCKD_CLIENT_NET_WARNINGS_H_
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <set>
@@ -42,11 +43,16 @@ class Warnings {
   }
   // Warns of each name once a minute, however many requests wait for it.
   void WarnOfLongWait(absl::string_view name) const;
+  // Warns only once, however many sessions meet a node that is too old.
+  void WarnOfVersion(const std::string& text) const {
+    if (!has_warned_of_version_.exchange(true)) Warn(text);
+  }
 
  private:
   bool is_quiet_ = false;
   std::function<void(const std::string&)> on_warning_;
   CompletionContext context_;
+  mutable std::atomic<bool> has_warned_of_version_{false};
 
   mutable Mutex mutex_;
   mutable std::set<std::string> awaited_ ABSL_GUARDED_BY(mutex_);  // in recent warnings

@@ -250,8 +250,9 @@ struct SessionActions : LinkActions {
   std::vector<ConvertDone> conversions;
   std::vector<DeadlockSeen> deadlocks;
   std::vector<HoldLost> lost;
-  std::vector<OperationId> wanted;   // holds that have begun to block another request
-  std::vector<std::string> members;  // addresses that the session may have to dial later
+  std::vector<OperationId> wanted;             // holds that have begun to block another request
+  std::vector<std::string> members;            // addresses that the session may have to dial later
+  std::optional<std::string> version_warning;  // set if the node is too old for this client
   std::optional<CloseDone> closed;
   bool session_lost = false;  // set only once, in the first actions after the loss
   LocalTime next_wakeup = kNeverLocal;

@@ -35,7 +35,7 @@ set_tests_properties(client/dropped_lock_warnings PROPERTIES
 lockd_test(client_e2e_test LABEL e2e EXTRA TIMEOUT 300
   SOURCES loopback_node.cc other_process.cc scripted_node.cc
           api/blocking_test.cc mutex/cached_lock_test.cc api/handler_threads_test.cc api/handles_test.cc api/leader_election_test.cc api/modes_test.cc
-          api/processes_test.cc api/rim_test.cc api/run_once_test.cc api/run_while_held_test.cc api/together_test.cc
+          api/node_versions_test.cc api/processes_test.cc api/rim_test.cc api/run_once_test.cc api/run_while_held_test.cc api/together_test.cc
           calls/watch_test.cc net/client_threads_test.cc net/connection_test.cc net/fork_test.cc
   DEPS lockd_e2e lockd_node_env)
 add_dependencies(client_e2e_test lockd)

@@ -32,7 +32,10 @@ struct ScriptedNode::Impl {
   };
   static constexpr uint64_t kSession = 7;
 
-  Impl() : acceptor(context, tcp::endpoint(asio::ip::address_v4::loopback(), 0)) {
+  Impl(uint32_t the_feature_level, std::string the_version)
+      : feature_level(the_feature_level),
+        version(std::move(the_version)),
+        acceptor(context, tcp::endpoint(asio::ip::address_v4::loopback(), 0)) {
     Accept();
     thread = std::thread([this] { context.run(); });
   }
@@ -97,6 +100,7 @@ struct ScriptedNode::Impl {
         pb::ServerHello hello;
         hello.set_magic(kClientMagic);
         hello.set_version(kProtocolVersionMax);
+        hello.set_feature_level(feature_level);
         hello.set_cluster_id(1);
         hello.set_node_id(1);
         hello.mutable_leader()->set_node_id(1);
@@ -174,7 +178,11 @@ struct ScriptedNode::Impl {
       case Opcode::kStatus: {
         FrameHeader header = frame.header;
         header.flags = kFlagReply;
-        AppendFrame(*answers, header, pb::StatusReply());
+        pb::StatusReply status;
+        status.set_node_id(1);
+        status.set_leader_id(1);
+        status.set_version(version);
+        AppendFrame(*answers, header, status);
         return;
       }
       default:
@@ -200,6 +208,8 @@ struct ScriptedNode::Impl {
     for (const std::shared_ptr<Peer>& peer : peers) Send(*peer, bytes);
   }
 
+  const uint32_t feature_level;
+  const std::string version;
   asio::io_context context{1};
   tcp::acceptor acceptor;
   std::set<std::shared_ptr<Peer>> peers;
@@ -217,7 +227,8 @@ struct ScriptedNode::Impl {
   std::thread thread;
 };
 
-ScriptedNode::ScriptedNode() : impl_(std::make_unique<Impl>()) {
+ScriptedNode::ScriptedNode(uint32_t feature_level, std::string version)
+    : impl_(std::make_unique<Impl>(feature_level, std::move(version))) {
   address_ = "127.0.0.1:" + std::to_string(impl_->acceptor.local_endpoint().port());
 }
 

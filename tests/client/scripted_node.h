@@ -19,7 +19,8 @@ namespace lockd {
 
 class ScriptedNode {
  public:
-  ScriptedNode();
+  // The arguments are what it reports in its hello and in its status.
+  explicit ScriptedNode(uint32_t feature_level = 6, std::string version = "0.8.0");
   ~ScriptedNode();
 
   [[nodiscard]] const std::string& address() const { return address_; }

@@ -190,6 +190,7 @@ class HostileServer {
     pb::ServerHello hello;
     hello.set_magic(choices_.OneIn(16) ? kPeerMagic : kClientMagic);
     hello.set_version(choices_.OneIn(16) ? 9 : 1);
+    hello.set_feature_level(6);
     hello.set_cluster_id(choices_.OneIn(8) ? Number() : 5);
     hello.set_node_id(1);
     hello.set_frame_bytes_max(static_cast<uint32_t>(Number()));

@@ -82,7 +82,7 @@ std::string EndpointErrors::ToString() const {
     for (auto other = entry + 1; other != errors_.end(); ++other) {
       if (is_same(*other)) absl::StrAppend(&text, ", ", other->address);
     }
-    absl::StrAppend(&text, ": ", entry->what);
+    absl::StrAppend(&text, entry->what == kUnsupportedNode ? " " : ": ", entry->what);
   }
   return text;
 }

@@ -35,6 +35,10 @@ inline constexpr char kClosedByNode[] = "closed the connection";
 inline constexpr char kNotLockd[] = "this is not the client port of a lockd node";
 inline constexpr char kNoLeader[] =
     "no leader is known (a majority of the nodes must be up and reach each other)";
+// It continues the sentence that the address begins.
+inline constexpr char kUnsupportedNode[] =
+    "runs a version of lockd before 0.8.0, which this client does not support; upgrade the nodes "
+    "first";
 [[nodiscard]] std::string OtherVersion(uint32_t protocol_version);
 // A node that refuses a hello for this reason uses the same words.
 [[nodiscard]] std::string WrongCluster(ClusterId found, ClusterId wanted);

@@ -160,6 +160,7 @@ void Link::Use(LocalTime now, ConnectionPool::Found found) {
   leader_ = hello.leader;
   relayed_to_ = hello.leader_address;
   offers_poll_ = hello.offers_poll;
+  offers_spare_ = hello.is_spare;
   in_flight_max_ = std::max(hello.requests_in_flight_max, kInFlightMin) - kInFlightMin / 2;
   // The credential files may have changed since a spare was dialled.
   has_fallback_ =

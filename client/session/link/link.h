@@ -184,6 +184,7 @@ class Link {
   bool is_silent_ = false;
   LinkId id_;
   bool offers_poll_ = false;
+  bool offers_spare_ = false;
   bool was_spare_ = false;  // The connection leads to the leader, and needed no dial.
   bool relies_on_standbys_ = false;
   bool has_fallback_ = false;  // see LinkIdentity

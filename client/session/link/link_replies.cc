@@ -1,10 +1,14 @@
 // The part of Link that handles the frames from a node.
 #include <algorithm>
+#include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "client/session/link/link.h"
 #include "client/session/replies.h"
 #include "protocol/base/check.h"
+#include "protocol/base/text.h"
 #include "protocol/client_messages.h"
 #include "protocol/limits.h"
 
@@ -15,6 +19,13 @@ namespace {
 // for a session or connection that is just closing, and it paces callers that open in a loop.
 constexpr int64_t kLimitRetryMs = 500;
 constexpr int64_t kShortSessionMs = 1'000;
+
+// A text that is not a version number counts as supported.
+bool IsUnsupported(absl::string_view version) {
+  const std::pair<absl::string_view, absl::string_view> parts = absl::StrSplit(version, '.');
+  uint32_t minor = 0;
+  return parts.first == "0" && absl::SimpleAtoi(parts.second, &minor) && minor < 8;
+}
 
 }  // namespace
 
@@ -107,8 +118,9 @@ bool Link::OnOpenReply(LocalTime now, const Control& control, const pb::OpenSess
     return true;
   }
   OnAttached(now, control.sent_at, ConnectionEpoch(reply.epoch()));
-  // With several endpoints, a short session need not ask at all.
-  if (context_.config.endpoints.size() == 1) {
+  // With several endpoints, a short session need not ask at all. A node without spares may be too
+  // old, and only its status shows that.
+  if (context_.config.endpoints.size() == 1 || !offers_spare_) {
     AskForMembers(now);
   } else if (pool_.budget() > 0) {
     need_members_at_ = AddMs(now, kShortSessionMs);
@@ -178,6 +190,11 @@ bool Link::OnMembers(LocalTime now, const FrameView& frame) {
   if ((frame.header.flags & kFlagError) != 0) return true;
   pb::StatusReply status;
   if (!Parse(frame, &status)) return false;
+  if (IsUnsupported(status.version())) {
+    context_.actions.version_warning =
+        absl::StrCat("node ", status.node_id(), " runs lockd ", EscapeName(status.version()),
+                     ", but this client needs 0.8.0 or later; upgrade the nodes");
+  }
   // The leader may have changed between the hello and the attach.
   const NodeId leader{status.leader_id()};
   const bool is_relayed = status.leader_id() != status.node_id();

@@ -16,6 +16,7 @@ std::optional<NodeHello> ParseHello(const FrameView& frame) {
   const bool follows = leader.node_id() != 0 && leader.node_id() != hello.node_id();
   const auto has = [&hello](uint64_t features) { return (hello.features() & features) != 0; };
   return NodeHello{.version = hello.version(),
+                   .has_feature_level = hello.feature_level() != 0,
                    .cluster_id = ClusterId(hello.cluster_id()),
                    .node = NodeId{hello.node_id()},
                    .leader = NodeId{leader.node_id()},

@@ -15,7 +15,8 @@ namespace lockd::client {
 
 struct NodeHello {
   uint32_t version = 0;
-  ClusterId cluster_id{};  // zero if the cluster has not formed yet
+  bool has_feature_level = false;  // Every supported node reports one, even before it has a state.
+  ClusterId cluster_id{};          // zero if the cluster has not formed yet
   NodeId node{};
   NodeId leader{};               // zero if the node knows none
   std::string leader_address{};  // empty unless another node leads

@@ -175,6 +175,8 @@ std::optional<NodeHello> ConnectionPool::ReadHello(LocalTime now, Connection& co
     Fail(now, connection, kNotLockd);
   } else if (hello->version < kProtocolVersionMin || hello->version > kProtocolVersionMax) {
     Fail(now, connection, OtherVersion(hello->version));
+  } else if (!hello->has_feature_level) {
+    Fail(now, connection, kUnsupportedNode, Permanence::kPermanent);
   } else {
     if (cluster_id_.is_zero()) cluster_id_ = hello->cluster_id;
     if (hello->cluster_id.is_zero() || hello->cluster_id == cluster_id_) return hello;

@@ -305,6 +305,7 @@ void AnswerWithoutRequests(const FrameView& frame, std::string* answers) {
     pb::ServerHello hello;
     hello.set_magic(kClientMagic);
     hello.set_version(kProtocolVersionMax);
+    hello.set_feature_level(6);
     hello.set_node_id(1);
     hello.mutable_leader()->set_node_id(1);
     AppendFrame(*answers, header, hello);
@@ -457,6 +458,7 @@ asio::awaitable<void> PointElsewhere(asio::ip::tcp::acceptor& acceptor, std::str
       pb::ServerHello hello;
       hello.set_magic(kClientMagic);
       hello.set_version(kProtocolVersionMax);
+      hello.set_feature_level(6);
       pb::Error error;
       error.set_code(pb::ERROR_CODE_UNAVAILABLE);
       error.set_message("this node is loading its state");

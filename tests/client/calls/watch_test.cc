@@ -114,6 +114,7 @@ class WatchServer {
         pb::ServerHello hello;
         hello.set_magic(kClientMagic);
         hello.set_version(kProtocolVersionMax);
+        hello.set_feature_level(6);
         hello.set_cluster_id(cluster_id);
         hello.set_node_id(1);
         if (!leader_address.empty()) {

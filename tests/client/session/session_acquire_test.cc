@@ -354,6 +354,7 @@ TEST(SessionLimits, TheServersInFlightLimitIsKept) {
   pb::ServerHello hello;
   hello.set_magic(kClientMagic);
   hello.set_version(1);
+  hello.set_feature_level(6);
   hello.set_cluster_id(SessionHarness::kCluster);
   hello.set_requests_in_flight_max(32);
   harness.Take<pb::ClientHello>();

@@ -137,6 +137,8 @@ void SessionHarness::Hello(uint64_t node_id, uint64_t leader_id, const std::stri
   pb::ServerHello hello;
   hello.set_magic(kClientMagic);
   hello.set_version(1);
+  hello.set_feature_level(6);
+  hello.set_features(features);
   hello.set_cluster_id(kCluster);
   hello.set_node_id(node_id);
   hello.set_frame_bytes_max(kClientFrameBytesMax);

@@ -159,6 +159,7 @@ class SessionHarness {
 
   // What later hellos and replies to pings contain.
   uint64_t open_index = 0;
+  uint64_t features = 0;
   uint32_t waiter_interval_ms = 0;
 
   // -- operations --

@@ -196,6 +196,7 @@ TEST(SessionLink, DoesNotTalkToAnotherCluster) {
   pb::ServerHello hello;
   hello.set_magic(kClientMagic);
   hello.set_version(1);
+  hello.set_feature_level(6);
   hello.set_cluster_id(SessionHarness::kCluster + 1);
   harness.Reply(Opcode::kHello, 0, hello);
   EXPECT_TRUE(harness.NothingSent());
@@ -209,6 +210,7 @@ TEST(SessionLink, LearnsTheIdOfAClusterThatFormsAfterTheHello) {
   pb::ServerHello unformed;
   unformed.set_magic(kClientMagic);
   unformed.set_version(1);
+  unformed.set_feature_level(6);
   harness.Reply(Opcode::kHello, 0, unformed);
   harness.OpenReply();
   ASSERT_FALSE(harness.opened().has_value());

@@ -247,6 +247,7 @@ TEST(SessionKeptLink, SkipsOldFramesAndIsReplacedIfItsCredentialsAreDenied) {
   pb::ServerHello hello;
   hello.set_magic(kClientMagic);
   hello.set_version(1);
+  hello.set_feature_level(6);
   hello.set_features(kClientFeatureLeaderPoll);
   hello.set_cluster_id(SessionHarness::kCluster);
   hello.set_node_id(1);

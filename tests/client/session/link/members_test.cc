@@ -30,10 +30,19 @@ TEST(Members, ASessionWithSeveralEndpointsAsksWithItsFirstKeepAlive) {
   SessionConfig config = SessionHarness::Config();
   config.endpoints = {"node-a:1", "node-b:1"};
   SessionHarness harness(config);
+  harness.features = kClientFeatureSpare;
   harness.Open();
   EXPECT_EQ(harness.members_request_id(), 0u);
   harness.AdvanceToWakeup();
   harness.Take<pb::KeepAliveRequest>();
+  EXPECT_NE(harness.members_request_id(), 0u);
+}
+
+TEST(Members, ANodeWithoutSparesIsAskedAtOnce) {
+  SessionConfig config = SessionHarness::Config();
+  config.endpoints = {"node-a:1", "node-b:1"};
+  SessionHarness harness(config);
+  harness.Open();
   EXPECT_NE(harness.members_request_id(), 0u);
 }
 

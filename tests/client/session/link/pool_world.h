@@ -135,6 +135,7 @@ class PoolWorld {
     pb::ServerHello hello;
     hello.set_magic(kClientMagic);
     hello.set_version(1);
+    hello.set_feature_level(6);
     hello.set_cluster_id(node.cluster_id);
     hello.set_node_id(node.does == Does::kLead ? leader : 1);
     hello.set_features(node.does == Does::kRedirect ? 0 : kClientFeatureRelay);

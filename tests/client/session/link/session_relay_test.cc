@@ -15,6 +15,7 @@ class SessionRelay : public ::testing::Test, protected SessionHarness {
     pb::ServerHello hello;
     hello.set_magic(kClientMagic);
     hello.set_version(1);
+    hello.set_feature_level(6);
     hello.set_features(TakeNext<pb::ClientHello>().message.features() & supported);
     hello.set_cluster_id(kCluster);
     hello.set_node_id(1);
