@@ -15,10 +15,6 @@
 namespace lockd::internal {
 namespace {
 
-constexpr char kOwnerRemains[] =
-    "a hold was lost, and another thread has not unlocked the mutex within 10 s; call hand_on() "
-    "before a task changes threads, and replace a lost hold with unlock() and lock()";
-
 uint64_t CallerId() {
   return LockingThread::Current().id();
 }
@@ -73,9 +69,6 @@ AcquireResult LockOwners::Acquire(const LockDeadline& deadline, LockMode mode) {
   if (deadline.is_cancelled()) return ResultOf(AcquireStatus::kCancelled);
   const bool is_shared = mode == LockMode::kShared;
   Owner owner{.thread = CallerId()};
-  FencingToken lost;
-  FencingToken replaced;
-  FencingToken stuck;
   {
     const MarkedLock guard(&mutex_);
     if (attempts_ == 0) WatchForExit();
@@ -86,28 +79,7 @@ AcquireResult LockOwners::Acquire(const LockDeadline& deadline, LockMode mode) {
       ++self->depth;  // a second request would deadlock behind a waiting writer
       return ResultOf(AcquireStatus::kGranted);
     }
-    if (first_hold_.held()) {
-      has_several_users_ |= !is_owner;
-      if (!deadline.has_limit() && stuck_ == first_hold_.token()) stuck = stuck_;
-    } else if (!sessions_.reopens() && owners_.size() == 1 && owners_.front().thread != kHandedOn) {
-      // With a session of the program, `if (!mutex.held()) mutex.lock();` replaces a lost hold.
-      lost = first_hold_.token();
-      const bool is_same_task =
-          is_owner ? !VisibleHold().held()
-                   : !has_several_users_ && (Caller().seen_lost == lost || HasOwnerEnded());
-      if (is_same_task && owners_.front().depth == 1) replaced = lost;
-    }
-    if (is_owner && replaced.is_zero()) return AlreadyOwned();
-  }
-  const auto remains = [&](FencingToken token) {
-    if (token.is_zero() || deadline.has_limit() || deadline.is_cancelled()) return false;
-    const MarkedLock guard(&mutex_);
-    return first_hold_.token() == token;
-  };
-  if (!stuck.is_zero()) {
-    deadline.AtMost(kLongWait).Await(&mutex_, &unlocked_,
-                                     [&] { return first_hold_.token() != stuck; });
-    if (remains(stuck)) return ResultOf(AcquireStatus::kDeadlock, kOwnerRemains);
+    if (is_owner) return AlreadyOwned();
   }
 
   LockRequest request{.claims = claims_};
@@ -116,37 +88,30 @@ AcquireResult LockOwners::Acquire(const LockDeadline& deadline, LockMode mode) {
     AcquireResult result = sessions_.Acquire(request, deadline, &cluster);
     if (!result.granted()) return result;
     owner.hold = std::move(result.lock);
-    if (Admit(&owner, is_shared, replaced, deadline.AtMost(kLongWait))) return result;
+    if (Admit(&owner, is_shared, deadline.AtMost(kLongWait))) return result;
     if (owner.hold->held() && !deadline.has_passed()) {
-      if (remains(lost)) return ResultOf(AcquireStatus::kDeadlock, kOwnerRemains);
       sessions_.warnings().WarnOfLongWait(owner.hold->name());
-      if (Admit(&owner, is_shared, replaced, deadline)) return result;
+      if (Admit(&owner, is_shared, deadline)) return result;
     }
     if (deadline.has_passed()) return ResultOf(deadline.missed_status());
     owner.hold.reset();
   }
 }
 
-bool LockOwners::Admit(Owner* owner, bool is_shared, FencingToken replaced,
-                       const LockDeadline& deadline) {
+bool LockOwners::Admit(Owner* owner, bool is_shared, const LockDeadline& deadline) {
   const auto has_room = [&] {
-    return owners_.empty() || first_hold_.token() == replaced ||
-           (is_shared && is_shared_ && first_hold_.held());
+    return owners_.empty() || (is_shared && is_shared_ && first_hold_.held());
   };
   do {
     deadline.Await(&mutex_, &unlocked_, [&] { return has_room() || !owner->hold->held(); });
     const MarkedLock guard(&mutex_);
     if (!owner->hold->held()) return false;
     if (!has_room()) continue;
-    Caller();  // records the thread's lifetime
     if (has_changed_threads_) StateOf(*owner->hold)->thread = kHandedOn;
-    if (owners_.empty() || first_hold_.token() == replaced) {
-      for (const Owner& former : std::exchange(owners_, {}))
-        ++threads_[former.thread].replaced_holds;
+    if (owners_.empty()) {
       first_hold_ = *std::exchange(owner->hold, std::nullopt);
       is_shared_ = is_shared;
     }
-    has_several_users_ |= !owners_.empty();
     owners_.push_back(std::move(*owner));
     return true;
   } while (!deadline.has_passed());
@@ -178,11 +143,8 @@ void LockOwners::Unlock() {
 }
 
 bool LockOwners::MayUnlockForOwner() {
-  const bool is_stale = MayHaveStaleGuard();
-  if (is_stale) --Caller().replaced_holds;
-  if (is_stale && !has_several_users_) stuck_ = first_hold_.token();
   if (owners_.empty()) return false;
-  if (is_stale || Caller().failed_at >= owners_.front().attempt) {
+  if (Caller().failed_at >= owners_.front().attempt) {
     sessions_.warnings().Warn(
         absl::StrCat("ignored an unlock() of ", QuoteForLog(first_hold_.name()),
                      " by a thread that does not own it; unlock only after locking, or "
@@ -209,10 +171,7 @@ void LockOwners::HandOn() {
 bool LockOwners::held() {
   if (process_.IsInherited()) return false;
   const MarkedLock guard(&mutex_);
-  const DistributedLock& visible = VisibleHold();
-  if (visible.held()) return true;
-  Caller().seen_lost = visible.token();
-  return false;
+  return VisibleHold().held();
 }
 
 FencingToken LockOwners::token() {
@@ -240,15 +199,9 @@ LockOwners::Thread& LockOwners::Caller() {
   return threads_[CallerId()];
 }
 
-bool LockOwners::MayHaveStaleGuard() {
-  if (Caller().replaced_holds == 0 || Find(kHandedOn) != owners_.end()) return false;
-  return owners_.empty() || has_several_users_ || !(has_changed_threads_ || HasOwnerEnded());
-}
-
 const DistributedLock& LockOwners::VisibleHold() {
   const auto self = Find(CallerId());
-  if (self != owners_.end()) return self->hold.has_value() ? *self->hold : first_hold_;
-  return !owners_.empty() && MayHaveStaleGuard() ? no_hold_ : first_hold_;
+  return self != owners_.end() && self->hold.has_value() ? *self->hold : first_hold_;
 }
 
 }  // namespace lockd::internal

@@ -54,28 +54,21 @@ class LockOwners {
   struct Thread {
     std::weak_ptr<const void> lifetime;
     uint64_t failed_at = 0;  // attempts_ at its last failure
-    int replaced_holds = 0;  // lost holds that were replaced, and whose guards may still unlock
-    FencingToken seen_lost;  // the last hold for which held() returned false
   };
 
   AcquireResult Acquire(const LockDeadline& deadline, LockMode mode) ABSL_LOCKS_EXCLUDED(mutex_);
-  // Waits for room, and adds `owner`, in place of the owner of the lost hold `replaced` if it is still
-  // there. Returns false if the deadline passes or the new hold is lost.
-  bool Admit(Owner* owner, bool is_shared, FencingToken replaced, const LockDeadline& deadline)
+  // Waits for room, and adds `owner`. Returns false if the deadline passes or the new hold is lost.
+  bool Admit(Owner* owner, bool is_shared, const LockDeadline& deadline)
       ABSL_LOCKS_EXCLUDED(mutex_);
 
   // The caller of these holds mutex_.
   std::list<Owner>::iterator Find(uint64_t thread);
   Thread& Caller();
-  // Returns whether the caller, which is no owner, may be inside a guard whose hold was replaced.
-  bool MayHaveStaleGuard();
   bool MayUnlockForOwner();
-  bool HasOwnerEnded() { return threads_[owners_.front().thread].lifetime.expired(); }
   const DistributedLock& VisibleHold();
 
   const MutexSessions sessions_;
   const std::vector<Claim> claims_;
-  const DistributedLock no_hold_{};
   const client::ProcessMark process_;  // a forked child must not take mutex_
   Mutex mutex_;                        // guards the remaining members
   CondVar unlocked_;
@@ -83,12 +76,10 @@ class LockOwners {
   DistributedLock first_hold_;
   bool is_shared_ = false;  // the mode of the owners
   uint64_t attempts_ = 0;
-  // Released programs move a hold between threads without hand_on(). The rest tells such a task from
-  // a stray call of another thread.
+  // A task may move a hold between threads without hand_on(). These tell its unlock from that of a
+  // thread that has failed to lock.
   std::map<uint64_t, Thread> threads_;
-  bool has_several_users_ = false;
   bool has_changed_threads_ = false;
-  FencingToken stuck_;  // a hold whose only unlock may have been taken for that of a stale guard
 };
 
 }  // namespace lockd::internal

@@ -49,8 +49,8 @@ std::errc ErrorCodeOf(AcquireStatus status) {
 
 AcquireResult AlreadyOwned() {
   return ResultOf(AcquireStatus::kDeadlock,
-                  "this thread already owns the mutex; unlock it first, or call hand_on() if "
-                  "another thread will");
+                  "this thread already owns the mutex; unlock it first, even if its hold is lost, "
+                  "or call hand_on() if another thread will");
 }
 
 AcquireStatus RecordStatus(const AcquireResult& result) {

@@ -73,7 +73,7 @@ class Lockable : public internal::TimedLockable<Lockable> {
   [[nodiscard]] bool held() const;
   [[nodiscard]] FencingToken token() const;
   // Returns the same hold, for example for lost(). If threads share the object, only an owner may
-  // use the result, and only until it unlocks or its lost hold is replaced.
+  // use the result, and only until it unlocks.
   [[nodiscard]] const DistributedLock& distributed_lock() const;
 
  protected:

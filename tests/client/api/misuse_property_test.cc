@@ -73,7 +73,6 @@ struct TestMutex {
   }
 
   std::vector<std::string> names;
-  bool is_from_session = false;
   std::variant<std::monostate, SharedLockable, MultiLock, CachedLock> mutex;
 };
 
@@ -177,9 +176,7 @@ class RandomProgram {
     const uint64_t kind = Draw(4);
     const std::string name = DrawName();
     if (Draw(3) != 0) return std::make_shared<TestMutex>(*Pick(clients_), kind, name);
-    auto mutex = std::make_shared<TestMutex>(Pick(sessions_), kind, name);
-    mutex->is_from_session = true;
-    return mutex;
+    return std::make_shared<TestMutex>(Pick(sessions_), kind, name);
   }
 
   // ---- Steps
@@ -221,10 +218,7 @@ class RandomProgram {
     actor.Start([=, this, &actor, stop = actor.stop.get_token()] {
       uint64_t faults = oracle_.faults();
       for (const Actor::Guard& outer : actor.guards) {
-        if (outer.mutex != mutex) continue;
-        // This would replace the hold that the oracle is reading.
-        if (mutex->is_from_session && !mutex->hold()->held()) return;
-        faults = std::min(faults, outer.faults_before);
+        if (outer.mutex == mutex) faults = std::min(faults, outer.faults_before);
       }
       try {
         if (!mutex->Lock(is_shared, wait, stop)) return;

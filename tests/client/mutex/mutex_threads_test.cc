@@ -55,13 +55,6 @@ using ReaderThread = GuardThread<std::shared_lock<SharedLockable>>;
 template <typename Mutex>
 using WriterThread = GuardThread<std::unique_lock<Mutex>>;
 
-// A step of a task, for a GuardThread that stays alive as the thread of a pool does.
-struct ChecksAndLocks {
-  explicit ChecksAndLocks(Lockable& mutex) {
-    if (!mutex.held()) mutex.lock();
-  }
-};
-
 std::error_code ErrorOfLock(Lockable& mutex) {
   try {
     mutex.lock();
@@ -90,12 +83,11 @@ class MutexThreads : public ::testing::Test {
     return result.granted();
   }
 
-  // Ends the hold as an operator would. The session stays open. The mutex's own held() is not
-  // called, because the mutex takes note of that.
+  // Ends the hold as an operator would. The session stays open.
   template <typename Mutex>
   void Revoke(const Mutex& mutex) {
     ASSERT_TRUE(client_.Unlock("a", {.token = mutex.token()}).ok());
-    ASSERT_TRUE(cluster_.AdvanceUntil([&] { return !mutex.distributed_lock().held(); }));
+    ASSERT_TRUE(cluster_.AdvanceUntil([&] { return !mutex.held(); }));
   }
 
   void AwaitWaiters(size_t count) {
@@ -173,111 +165,34 @@ TEST_F(MutexThreads, AMultiLockOfSharedClaimsAdmitsOneThread) {
   EXPECT_TRUE(IsFree());
 }
 
-TEST_F(MutexThreads, TheOnlyOwnerMayReplaceALostHold) {
-  Lockable mutex(session_, "a");
+TEST_F(MutexThreads, ALostHoldNeedsItsUnlock) {
+  SharedLockable mutex(session_, "a");
   mutex.lock();
   const FencingToken lost_token = mutex.token();
   Revoke(mutex);
-  mutex.lock();
+  EXPECT_EQ(ErrorOfLock(mutex), std::errc::resource_deadlock_would_occur);
+  EXPECT_FALSE(mutex.try_lock());
+  EXPECT_FALSE(mutex.try_lock_shared());
+  EXPECT_EQ(mutex.token(), lost_token);
+
+  mutex.unlock();
+  const std::unique_lock guard(mutex);
   EXPECT_TRUE(mutex.held());
   EXPECT_GT(mutex.token(), lost_token);
-  mutex.unlock();
-  EXPECT_TRUE(IsFree());
 }
 
-TEST_F(MutexThreads, TheGuardOfAReplacedHoldDoesNotUnlockForAnotherThread) {
-  SharedLockable mutex(session_, "a");
-  std::shared_lock outer(mutex);
-  Revoke(mutex);
-  { const std::shared_lock inner(mutex); }
-  const ReaderThread reader(mutex);
-  reader.AwaitEntry();
-  outer.unlock();
-  EXPECT_TRUE(mutex.held());
-  EXPECT_FALSE(IsFree());
-}
-
-TEST_F(MutexThreads, ASecondGuardDoesNotUnlockForAnotherThreadOfASharedObject) {
-  Lockable mutex(session_, "a");
-  std::unique_lock outer(mutex);
-  std::jthread([&] { EXPECT_FALSE(mutex.try_lock()); }).join();
-  Revoke(mutex);
-  ASSERT_FALSE(mutex.held());
-  { const std::unique_lock inner(mutex); }
-  const WriterThread<Lockable> writer(mutex);
-  writer.AwaitEntry();
-  outer.unlock();
-  EXPECT_TRUE(mutex.held());
-  EXPECT_FALSE(IsFree());
-}
-
-TEST_F(MutexThreads, ATaskMayUnlockOnTheThreadWhereItOnceReplacedAHold) {
-  SharedLockable mutex(session_, "a");
-  for (const bool is_shared : {false, true}) {
-    const auto lock = [&] { is_shared ? mutex.lock_shared() : mutex.lock(); };
-    lock();
-    Revoke(mutex);
-    if (!mutex.held()) lock();
-    mutex.unlock();
-
-    std::jthread(lock).join();
-    EXPECT_TRUE(mutex.held());
-    mutex.unlock();
-    ASSERT_TRUE(IsFree());
-  }
-}
-
-TEST_F(MutexThreads, AnOuterGuardDoesNotUnlockForAnotherThreadWithoutEarlierContention) {
-  Lockable mutex(session_, "a");
-  std::unique_lock outer(mutex);
-  Revoke(mutex);
-  std::unique_lock middle(mutex);
-  Revoke(mutex);
-  ASSERT_FALSE(mutex.held());
-  { const std::unique_lock inner(mutex); }
-
-  WriterThread<Lockable> writer(mutex);
-  writer.AwaitEntry();
-  EXPECT_FALSE(mutex.held());
-  middle.unlock();
-  outer.unlock();
-  EXPECT_FALSE(IsFree());
-  writer.Leave();
-  EXPECT_TRUE(IsFree());
-}
-
-TEST_F(MutexThreads, ATaskReplacesALostHoldOnAnotherThread) {
+TEST_F(MutexThreads, ATaskUnlocksALostHoldOnAnotherThread) {
   Lockable mutex(session_, "a");
   mutex.lock();
   Revoke(mutex);
   std::jthread([&] {
-    if (!mutex.held()) mutex.lock();
-    EXPECT_TRUE(mutex.held());
+    EXPECT_FALSE(mutex.held());
+    EXPECT_FALSE(mutex.try_lock());
   }).join();
-  EXPECT_TRUE(mutex.held());
-  mutex.unlock();
-  EXPECT_TRUE(IsFree());
-}
-
-TEST_F(MutexThreads, ATaskReplacesTheLostHoldOfAnEndedThreadWithoutChecking) {
-  Lockable mutex(session_, "a");
-  std::jthread([&] { mutex.lock(); }).join();
-  Revoke(mutex);
-  mutex.lock();
-  EXPECT_TRUE(mutex.held());
-  mutex.unlock();
-  EXPECT_TRUE(IsFree());
-}
-
-TEST_F(MutexThreads, AKnownTaskMovesFreelyBetweenRunningThreads) {
-  Lockable mutex(session_, "a");
-  mutex.lock();
-  std::jthread([&] { mutex.unlock(); }).join();
-
-  mutex.lock();
-  Revoke(mutex);
-  const GuardThread<ChecksAndLocks> pool_thread(mutex);
-  pool_thread.AwaitEntry();
+  std::jthread([&] {
+    mutex.unlock();
+    mutex.lock();
+  }).join();
   EXPECT_TRUE(mutex.held());
   mutex.unlock();
   EXPECT_TRUE(IsFree());
@@ -294,30 +209,16 @@ TEST_F(MutexThreads, AnEarlierUnlockOnAnotherThreadDoesNotAdmitASecondGuard) {
   EXPECT_FALSE(mutex.try_lock_for(1s));
 }
 
-TEST_F(MutexThreads, AGuardWhoseHoldAnotherThreadReplacedSeesTheLossAndReleasesNothing) {
+TEST_F(MutexThreads, ASecondThreadWarnsAndWaitsForTheOwnerOfALostHold) {
+  const CapturedStderr log;
   Lockable mutex(session_, "a");
   std::unique_lock guard(mutex);
   Revoke(mutex);
-  const GuardThread<ChecksAndLocks> other(mutex);
-  other.AwaitEntry();
-  EXPECT_FALSE(mutex.held());
-  EXPECT_TRUE(mutex.token().is_zero());
+  const WriterThread<Lockable> second(mutex);
+  while (log.Count("still waiting for \"a\"") == 0) cluster_.Advance(500ms);
+  EXPECT_FALSE(second.has_entered());
   guard.unlock();
-  EXPECT_FALSE(IsFree());
-  // If this was one task after all, it must not wait for itself for ever.
-  EXPECT_EQ(ErrorOfLock(mutex), std::errc::resource_deadlock_would_occur);
-}
-
-TEST_F(MutexThreads, ASecondThreadGetsAnErrorIfTheOwnerOfALostHoldRemains) {
-  Lockable mutex(session_, "a");
-  WriterThread<Lockable> owner(mutex);
-  owner.AwaitEntry();
-  Revoke(mutex);
-  EXPECT_EQ(ErrorOfLock(mutex), std::errc::resource_deadlock_would_occur);
-  EXPECT_TRUE(IsFree());
-
-  owner.Leave();
-  const std::unique_lock guard(mutex);
+  second.AwaitEntry();
   EXPECT_TRUE(mutex.held());
 }
 
@@ -334,7 +235,7 @@ TEST_F(MutexThreads, AThreadThatWaitedBeforeTheLossWaitsForTheOwnerWithoutLimit)
   EXPECT_TRUE(mutex.held());
 }
 
-TEST_F(MutexThreads, OneOfSeveralOwnersCannotReplaceALostHold) {
+TEST_F(MutexThreads, AReaderCannotNestInALostHold) {
   SharedLockable mutex(session_, "a");
   const std::shared_lock guard(mutex);
   const ReaderThread reader(mutex);
