@@ -10,7 +10,7 @@ lockd_test(client_cluster_test LABEL scenario EXTRA
   SOURCES session/session_cluster_test.cc session/session_scenario_test.cc
           api/cancellation_test.cc testing/fake_cluster_test.cc mutex/mutex_threads_test.cc driver/standbys_test.cc driver/session_links_test.cc
           api/blocking_calls_test.cc api/callbacks_test.cc api/misuse_property_test.cc mutex/mutex_sessions_test.cc api/client_rules_test.cc
-          api/released_api_test.cc calls/distant_cluster_test.cc c/c_api_test.cc api/endpoints_test.cc api/acquire_test.cc
+          calls/distant_cluster_test.cc c/c_api_test.cc api/endpoints_test.cc api/acquire_test.cc
           api/cancelled_coroutines_test.cc calls/lost_sessions_test.cc
   DEPS lockd_c_api lockd_node_env lockd_testing)
 add_dependencies(threaded_tests client_cluster_test)

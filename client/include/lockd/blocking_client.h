@@ -73,12 +73,9 @@ class BlockingSession {
                                       const std::stop_token& stop = {}) const {
     return Acquire(LockRequest::For(names, options), stop);
   }
-  // Takes two plain pointers as the ends of one name (lock_request.h).
-  [[nodiscard]] AcquireResult Acquire(internal::PointerPair name,
-                                      AcquireOptions options = {}) const {
-    return Acquire(name.ToName(), options);
-  }
-  void Acquire(internal::PointerPair, AcquireOptions, const std::stop_token&) const = delete;
+  // Write LockRequest::For({p, q}) for two names, or std::string(p, q) for one.
+  void Acquire(internal::PointerPair, AcquireOptions = {},
+               const std::stop_token& = {}) const = delete;
   // Short forms with default options: Acquire("a", 1.5s), Acquire("a", stop).
   template <typename Names = internal::AcquireList, typename Rep, typename Period>
   [[nodiscard]] AcquireResult Acquire(const Names& names, std::chrono::duration<Rep, Period> wait,

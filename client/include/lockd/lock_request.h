@@ -9,8 +9,8 @@
 // The result is one DistributedLock with one token. Its names cannot be released separately.
 //
 // Acquire also takes a list of names. That list takes literals, character arrays, strings and string
-// views, but no plain pointers. A session's Acquire({p, q}) takes two pointers as the ends of ONE
-// name, as std::string does. Write LockRequest::For({p, q}) for two names.
+// views, but no plain pointers. For two pointers, write LockRequest::For({p, q}) if they are two
+// names, and std::string(p, q) if they are the ends of one.
 //
 // Requests for several names never deadlock with each other, in whatever order they list the names.
 // While a request waits for one name, the cluster may reserve its other names for it.
@@ -77,17 +77,10 @@ struct ListedName : NameRef {
 };
 using AcquireList = std::initializer_list<ListedName>;
 
-// Matches the lists that would otherwise convert to std::string(first, last) unchecked.
+// Matches the lists that would otherwise convert to std::string(first, last).
 struct PointerPair {
   template <std::convertible_to<const char*> Pointer>
-  PointerPair(Pointer from, Pointer to) : first(from), last(to) {}
-
-  // Warns if the pointers look like two names. If they cannot be the ends of one name, returns an
-  // empty name, which is invalid.
-  [[nodiscard]] std::string ToName() const;
-
-  const char* first;
-  const char* last;
+  PointerPair(Pointer first, Pointer second);
 };
 
 }  // namespace internal

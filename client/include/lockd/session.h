@@ -101,12 +101,9 @@ class Session {
                CompletionToken&& token = {}) const {
     return Acquire(LockRequest::For(names, options), std::forward<CompletionToken>(token));
   }
-  // Takes two plain pointers as the ends of one name (lock_request.h).
+  // Write LockRequest::For({p, q}) for two names, or std::string(p, q) for one.
   template <typename CompletionToken = internal::DefaultToken>
-  auto Acquire(internal::PointerPair name, AcquireOptions options = {},
-               CompletionToken&& token = {}) const {
-    return Acquire(name.ToName(), options, std::forward<CompletionToken>(token));
-  }
+  void Acquire(internal::PointerPair, AcquireOptions = {}, CompletionToken&& = {}) const = delete;
   // Takes only a timeout, of any duration type.
   template <typename Names = internal::AcquireList, typename Rep, typename Period,
             typename CompletionToken = internal::DefaultToken>

@@ -7,18 +7,35 @@
 #include <boost/asio/use_future.hpp>
 #include <future>
 #include <limits>
+#include <mutex>
 #include <sstream>
 #include <string>
 #include <string_view>
 #include <thread>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include <lockd/leader_election.h>
 #include <lockd/lockable.h>
+#include <lockd/multi_lock.h>
 #include <lockd/run_once.h>
 #include <lockd/run_while_held.h>
 #include "tests/client/blocking_fixture.h"
+
+// A program that prints all enums as numbers.
+namespace prints_numbers {
+template <typename Enum, std::enable_if_t<std::is_enum_v<Enum>, int> = 0>
+std::ostream& operator<<(std::ostream& out, Enum value) {
+  return out << static_cast<int>(value);
+}
+
+TEST(Printing, AProgramsOperatorForAllEnumsIsPreferred) {
+  std::ostringstream text;
+  static_cast<std::ostream&>(text) << lockd::AcquireStatus::kBusy;
+  EXPECT_EQ(text.str(), "1");
+}
+}  // namespace prints_numbers
 
 namespace lockd {
 namespace {
@@ -66,7 +83,39 @@ TEST_F(BlockingCalls, AListLocksEveryName) {
   EXPECT_THAT(later.get().lock.names(), ElementsAre("a", "b"));
 }
 
-TEST_F(BlockingCalls, TheReleasedBracedFormsKeepTheirMeaning) {
+// Two pointers could be two names, or the ends of one.
+template <typename Caller, typename Name, typename... Rest>
+constexpr bool kTakesTwo = requires(Caller& caller, Name& first, Name& second, Rest... rest) {
+  caller.Acquire({first, second}, rest...);
+};
+template <typename Caller, typename Last>
+constexpr bool kTakesTwoNamesButNoPointers =
+    kTakesTwo<Caller, const char[2]>&& kTakesTwo<Caller, std::string, AcquireOptions, Last> &&
+    !kTakesTwo<Caller, const char*> && !kTakesTwo<Caller, char*, AcquireOptions> &&
+    !kTakesTwo<Caller, const char*, AcquireOptions, Last> &&
+    !kTakesTwo<Caller, const char*, Last> && !kTakesTwo<Caller, const char*, std::chrono::seconds>;
+static_assert(kTakesTwoNamesButNoPointers<BlockingSession, std::stop_token>);
+static_assert(kTakesTwoNamesButNoPointers<BlockingClient, std::stop_token>);
+static_assert(kTakesTwoNamesButNoPointers<Session, boost::asio::use_future_t<>>);
+static_assert(kTakesTwoNamesButNoPointers<Client, boost::asio::use_future_t<>>);
+
+// A linker stores "table" as the tail of "old_table".
+TEST_F(BlockingCalls, NamesThatOverlapInMemoryRemainTwoNames) {
+  const char* const from = "old_table";
+  const char* const to = from + 4;
+  const auto names_of = [](MultiLock&& mutex) {
+    const std::unique_lock guard(mutex);
+    return mutex.distributed_lock().names();
+  };
+  const auto both = ElementsAre("old_table", "table");
+  EXPECT_THAT(names_of(MultiLock(session_, {{from}, {to}})), both);
+  EXPECT_THAT(names_of(MultiLock(session_, {from, to})), both);
+  EXPECT_THAT(session_.Acquire(LockRequest::For({from, to})).lock.names(), both);
+  EXPECT_THAT(session_.Acquire({"old_table", "table"}).lock.names(), both);
+  EXPECT_THAT(session_.Acquire(std::string(from, to)).lock.names(), ElementsAre("old_"));
+}
+
+TEST_F(BlockingCalls, OtherArgumentsOfAStringAreOneName) {
   const std::string_view text = "abc";
   const std::string copy(text);
   EXPECT_THAT(session_.Acquire({copy.begin(), copy.begin() + 2}).lock.names(), ElementsAre("ab"));

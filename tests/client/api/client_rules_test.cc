@@ -286,11 +286,5 @@ TEST_F(ClientRules, OnlyAnExclusiveHolderLeads) {
   EXPECT_TRUE(election.Leader().value().has_value());
 }
 
-TEST_F(ClientRules, PointersToTwoNamesAreReported) {
-  const char* const first = "a\0b";
-  EXPECT_EQ(rival_.Acquire({first + 2, first}).status, AcquireStatus::kInvalid);
-  EXPECT_EQ(log_.Count("ends of ONE name"), 1u);
-}
-
 }  // namespace
 }  // namespace lockd

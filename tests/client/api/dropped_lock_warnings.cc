@@ -20,15 +20,9 @@ void DropResults(lockd::BlockingClient& client, const lockd::DistributedLock& lo
   // NOLINTEND(clang-diagnostic-unused-result)
 }
 
-// Released programs use the following forms, so they must compile without a warning.
+// The following forms must compile without a warning.
 #pragma GCC diagnostic error "-Wdeprecated-declarations"
 #pragma GCC diagnostic error "-Wunused-result"
-
-lockd::AcquireResult LockARange(const lockd::BlockingSession& session, const char* first,
-                                const char* last, void (*done)(lockd::AcquireResult)) {
-  session.async().Acquire({first, last}, {}, done);
-  return session.Acquire({first, last});
-}
 
 bool IsFree(const lockd::BlockingSession& session) {
   return session.Acquire("a").granted();
