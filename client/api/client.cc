@@ -34,6 +34,8 @@ using internal::OnLoop;
 
 namespace {
 
+constexpr std::chrono::milliseconds kOff{0};
+
 uint64_t RandomSeed() {
   if (client::Environment* world = client::Environment::Get(); world != nullptr) {
     return world->DrawSeed();
@@ -61,10 +63,13 @@ absl::Status CheckClientOptions(const ClientOptions& options) {
 
 // The cluster has bounds of its own, and says so; these are only what cannot be sent.
 absl::Status CheckSessionOptions(const SessionOptions& options) {
-  if (options.ttl.count() <= 0 || options.operation_timeout.count() <= 0) {
+  if (options.ttl.value_or(kDefaultTtl).count() <= 0 ||
+      options.operation_timeout.value_or(kDefaultTimeout).count() <= 0) {
     return absl::InvalidArgumentError("ttl and operation_timeout must be positive");
   }
-  if (options.grace.count() < 0) return absl::InvalidArgumentError("grace must not be negative");
+  if (options.grace.value_or(kOff).count() < 0) {
+    return absl::InvalidArgumentError("grace must not be negative");
+  }
   if (options.owner_id.size() > kOwnerIdBytesMax) {
     return absl::InvalidArgumentError(
         absl::StrCat("owner_id must have at most ", kOwnerIdBytesMax, " bytes"));
@@ -77,15 +82,17 @@ client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOption
   client::SessionConfig config;
   shared.Fill(&config);
   config.owner_id = session.owner_id.empty() ? internal::DefaultOwnerId() : session.owner_id;
-  config.ttl_ms = client::Saturated(session.ttl).count();
-  config.grace_ms = client::Saturated(session.grace).count();
-  config.keep_alive_ms = session.keep_alive_interval.count();
-  config.operation_timeout_ms = client::Saturated(session.operation_timeout).count();
+  config.ttl_ms = client::Saturated(session.ttl.value_or(kDefaultTtl)).count();
+  config.grace_ms = client::Saturated(session.grace.value_or(kOff)).count();
+  config.keep_alive_ms = session.keep_alive_interval.value_or(kOff).count();
+  config.operation_timeout_ms =
+      client::Saturated(session.operation_timeout.value_or(kDefaultTimeout)).count();
   config.has_standbys = options.standby_connections;
   config.fails_fast = !shared.loop.cluster->was_reached();
   config.insists_on_cluster = !session.cluster_id.is_zero();
-  config.pending_operations_max = session.pending_operations_max;
-  config.confirms_revocation_at_release = session.confirms_revocation_at_release;
+  config.pending_operations_max =
+      session.pending_operations_max.value_or(config.pending_operations_max);
+  config.confirms_revocation_at_release = session.confirms_revocation_at_release.value_or(false);
   return config;
 }
 

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/api/blocking_call.h"
 #include "client/api/period.h"
+#include "client/calls/session_source.h"
 #include "client/net/pause.h"
 #include "protocol/base/text.h"
 #include "protocol/limits.h"
@@ -195,7 +196,8 @@ RunOnceResult RunOnceOrStop(BlockingClient& client, const std::string& name, mil
   if (period < milliseconds(1) || period > milliseconds(kAtLeastMsMax)) {
     return Unavailable(absl::InvalidArgumentError("period must be between 1 ms and 31 days"));
   }
-  SessionOptions of_job = options.session;
+  SessionOptions of_job = internal::Inherit(
+      options.session, internal::Internals::SharedOf(client.async())->options.session);
   of_job.confirms_revocation_at_release = true;
   const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(std::move(of_job), stop);
   if (!session.ok()) return Unavailable(session.status());

@@ -117,7 +117,7 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
     if (is_try_) return false;
     if (has_limit()) return BootClock::now() < OpenLimit();
     if (trusts_endpoints() || source_->has_opened()) return true;
-    const auto timeout = client::Saturated(source_->options().operation_timeout);
+    const auto timeout = source_->operation_timeout();
     return !failed.has_timed_out && BootClock::now() < first_open_at_ + timeout;
   }
 

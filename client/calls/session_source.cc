@@ -6,22 +6,18 @@
 #include "client/net/boot_timer.h"
 
 namespace lockd::internal {
-namespace {
 
-// Replaces each option that has its default value with the client's.
 SessionOptions Inherit(SessionOptions options, const SessionOptions& of_client) {
-  const SessionOptions defaults;
+  if (options.owner_id.empty()) options.owner_id = of_client.owner_id;
+  if (options.cluster_id.is_zero()) options.cluster_id = of_client.cluster_id;
   const auto inherit = [&](auto... each) {
-    ((options.*each = options.*each == defaults.*each ? of_client.*each : options.*each), ...);
+    ((options.*each = (options.*each).has_value() ? options.*each : of_client.*each), ...);
   };
-  inherit(&SessionOptions::owner_id, &SessionOptions::ttl, &SessionOptions::grace,
-          &SessionOptions::operation_timeout, &SessionOptions::pending_operations_max,
-          &SessionOptions::cluster_id, &SessionOptions::keep_alive_interval,
+  inherit(&SessionOptions::ttl, &SessionOptions::grace, &SessionOptions::operation_timeout,
+          &SessionOptions::pending_operations_max, &SessionOptions::keep_alive_interval,
           &SessionOptions::confirms_revocation_at_release);
   return options;
 }
-
-}  // namespace
 
 SessionSource::SessionSource(std::shared_ptr<ClientShared> shared, SessionOptions options,
                              OpenTerms terms)
@@ -36,6 +32,10 @@ SessionSource::~SessionSource() {
     session->KeepWhileUnused(kTry);
     SessionCore::OnUnowned(std::move(session));
   }
+}
+
+std::chrono::milliseconds SessionSource::operation_timeout() const {
+  return client::Saturated(options_.operation_timeout.value_or(kDefaultTimeout));
 }
 
 std::shared_ptr<SessionCore> SessionSource::Find() const {
@@ -53,7 +53,7 @@ void SessionSource::Open(ClusterId cluster, client::OpenKind kind,
   waiting_ = waiting;
   SessionOptions options = options_;
   if (!cluster.is_zero()) options.cluster_id = cluster;
-  const auto timeout_at = BootClock::now() + client::Saturated(options.operation_timeout);
+  const auto timeout_at = BootClock::now() + operation_timeout();
   OpenTerms terms = terms_;
   terms.is_own = true;
   terms.kind = kind;

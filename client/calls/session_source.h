@@ -22,6 +22,9 @@
 
 namespace lockd::internal {
 
+// Fills the options that are not set with those of the client.
+[[nodiscard]] SessionOptions Inherit(SessionOptions options, const SessionOptions& of_client);
+
 class SessionSource : public std::enable_shared_from_this<SessionSource> {
  public:
   // The session of an asynchronous client keeps its io_context running, so it is closed when it has
@@ -40,7 +43,7 @@ class SessionSource : public std::enable_shared_from_this<SessionSource> {
   SessionSource& operator=(const SessionSource&) = delete;
 
   [[nodiscard]] const std::shared_ptr<ClientShared>& shared() const { return shared_; }
-  [[nodiscard]] const SessionOptions& options() const { return options_; }
+  [[nodiscard]] std::chrono::milliseconds operation_timeout() const;
   [[nodiscard]] bool has_opened() const { return has_opened_; }
 
   // Returns the current session, or null if it is known to have ended.

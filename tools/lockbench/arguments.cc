@@ -52,8 +52,9 @@ void FillInDefaults(Arguments& arguments, IsGiven is_given) {
   // A TTL above the default costs an HTTP acquire another commit, so only long holds get one.
   if (!is_given("--ttl") && !arguments.api.empty() &&
       arguments.hold_max > std::chrono::seconds(1)) {
-    arguments.client.session.ttl += arguments.hold_max;
+    arguments.ttl += arguments.hold_max;
   }
+  arguments.client.session.ttl = arguments.ttl;
   if (is_given("--threads")) {
     arguments.in_flight = arguments.threads;
   } else if (!is_given("--in-flight") && has_threads) {
@@ -143,7 +144,7 @@ std::string CheckPrograms(const Arguments& arguments, IsGiven is_given) {
     return "--api does not support TLS; measure a cluster without certificates";
   }
   const std::chrono::milliseconds ttl_min = arguments.hold_max + kHttpTtlReserve;
-  if (!arguments.api.empty() && arguments.client.session.ttl < ttl_min) {
+  if (!arguments.api.empty() && arguments.ttl < ttl_min) {
     return absl::StrCat("--ttl: leases of --api are not renewed; allowed with this --hold: ",
                         FormatDurationMs(ttl_min.count()), " or more");
   }

@@ -52,6 +52,7 @@ struct Arguments {
   ClientOptions client;       // All sessions of the run use its `session`.
   std::vector<HostPort> api;  // if not empty, the programs use the HTTP API at these addresses
   std::string prefix;         // of all lock names
+  std::chrono::milliseconds ttl = kDefaultTtl;  // Complete copies it into `client`.
   Workload workload = Workload::kUncontended;
   uint64_t connections = 8;
   uint64_t in_flight = 64;

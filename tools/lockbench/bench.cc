@@ -476,7 +476,7 @@ void Bench::ReadAtEnd() {
   }
   absl::Status status;
   for (const HostPort& address : arguments_.api) {
-    status = NewHttpProgram(address, arguments_.client.session.ttl)->Read(held_prefix_);
+    status = NewHttpProgram(address, arguments_.ttl)->Read(held_prefix_);
     if (!absl::IsUnavailable(status)) break;
   }
   done(status);

@@ -173,7 +173,7 @@ void AddWorkloadFlags(CLI::App& app, Arguments& arguments) {
                             "uniformly; default 0s (",
                             kHoldRange.ToString(), ")"),
                [&](const std::string& text) { return TakeHold(text, arguments); });
-  cli::AddDuration(app, "--ttl", &arguments.client.session.ttl, {1'000, kHourMs},
+  cli::AddDuration(app, "--ttl", &arguments.ttl, {1'000, kHourMs},
                    "time to live of the sessions; default 10s, as in the libraries");
 }
 

@@ -176,7 +176,7 @@ Json ToJson(const Arguments& arguments, const Measurement& measurement) {
                {"locks_per_request", arguments.locks_per_request},
                {"hold_ms", arguments.hold_min.count()},
                {"hold_max_ms", arguments.hold_max.count()},
-               {"ttl_ms", arguments.client.session.ttl.count()},
+               {"ttl_ms", arguments.ttl.count()},
                {"lost_locks", measurement.lost_locks},
                {"lost_sessions", measurement.lost_sessions},
                {"open_requests", measurement.open.count},

@@ -67,7 +67,7 @@ std::string Counts(const Arguments& arguments, const Measurement& measurement) {
   absl::StrAppend(&text, ", ", measurement.errors, " errors");
   if (measurement.lost_locks > 0) {
     absl::StrAppend(&text, ", including ", measurement.lost_locks, " lost locks with a TTL of ",
-                    FormatDurationMs(arguments.client.session.ttl.count()));
+                    FormatDurationMs(arguments.ttl.count()));
   }
   if (!measurement.first_error.empty()) {
     absl::StrAppend(&text, "; the first: ", EscapeName(measurement.first_error));
@@ -199,7 +199,7 @@ std::string Explain(Limit limit, const Arguments& arguments, const Measurement& 
     case Limit::kTtl:
       return absl::StrCat("the TTL was the limit: ", measurement.lost_sessions,
                           " sessions were not renewed within ",
-                          FormatDurationMs(arguments.client.session.ttl.count()),
+                          FormatDurationMs(arguments.ttl.count()),
                           "; raise --ttl to twice the longest pause, or shorten the pause");
     case Limit::kPolicy:
       return "the policy denied requests; pass a --prefix that this principal may lock";

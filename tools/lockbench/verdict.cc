@@ -111,8 +111,7 @@ std::vector<std::string> FailedChecks(const Arguments& arguments, const Measurem
           "the rate was not kept");
   fail_if(measurement.lost_locks > 0, measurement.lost_locks, " locks were lost");
   fail_if(measurement.lost_sessions > 0, measurement.lost_sessions,
-          " sessions were lost with a TTL of ",
-          FormatDurationMs(arguments.client.session.ttl.count()));
+          " sessions were lost with a TTL of ", FormatDurationMs(arguments.ttl.count()));
   fail_if(other_errors > 0, other_errors, " cycles failed");
   fail_if(!is_idle && measurement.Cycles() == 0, "no cycle completed");
   fail_if(arguments.max_p99.count() > 0 && std::chrono::microseconds(p99_us) > arguments.max_p99,

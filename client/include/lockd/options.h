@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,8 @@
 namespace lockd {
 
 inline constexpr char kDefaultEndpoint[] = "127.0.0.1:7420";
+inline constexpr std::chrono::milliseconds kDefaultTtl{10'000};
+inline constexpr std::chrono::milliseconds kDefaultTimeout{5'000};
 
 // Paths of PEM files. If `authority` is set, the client uses TLS and never falls back to plain TCP.
 // It accepts only nodes with a certificate from that CA for the host in `endpoints`.
@@ -36,30 +39,34 @@ struct TlsOptions {
   std::string token_file{};
 };
 
+// For mutexes, elections and scheduled jobs, an option that is not set is taken from
+// ClientOptions::session. If it is not set there either, or in OpenSession, the default applies. An
+// empty `owner_id` and a zero `cluster_id` are not set.
 struct SessionOptions {
   // Shown by `lockctl get`. At most 256 bytes. The default is the host name and the process id.
   std::string owner_id{};
-  // The session and all its locks end this long after the last keep-alive; 1 s to 1 h.
-  std::chrono::milliseconds ttl{10'000};
+  // The session and all its locks end this long after the last keep-alive; 1 s to 1 h, default 10 s.
+  std::optional<std::chrono::milliseconds> ttl{};
   // Disconnect grace: the session ends this long after its connection has closed, unless it
-  // reconnects. This frees the locks of a crashed process early. Either 0 (off) or at least 3 s.
-  std::chrono::milliseconds grace{0};
+  // reconnects. This frees the locks of a crashed process early. At least 3 s, or the default 0: off.
+  std::optional<std::chrono::milliseconds> grace{};
   // How long a call that does not wait for a lock (open, try, release, close) waits for its reply.
-  std::chrono::milliseconds operation_timeout{5'000};
+  // The default is 5 s.
+  std::optional<std::chrono::milliseconds> operation_timeout{};
   // A session has at most 1,024 unanswered requests. Further acquires wait in the client, up to
-  // this number.
-  size_t pending_operations_max = 65'536;
+  // this number. The default is 65,536.
+  std::optional<size_t> pending_operations_max{};
   // If not zero, the session opens only in this cluster, and nodes of other clusters count as
   // unreachable. To continue a wait after a loss, pass Session::cluster_id() of the lost session.
   ClusterId cluster_id{};
   // If positive, the session is renewed at least this often, and not only after a third of its TTL.
   // More of a short TTL is then left when an outage begins. Each renewal is a write to the log.
-  std::chrono::milliseconds keep_alive_interval{0};
+  std::optional<std::chrono::milliseconds> keep_alive_interval{};
   // If an operator revokes a hold, the next holder waits until this one is released or destroyed,
-  // for at most the TTL. Otherwise the client confirms the loss at once, while the old work may still
+  // for at most the TTL. By default the client confirms the loss at once, while the old work may still
   // run. A client's Acquire, mutexes made from a client, elections and scheduled jobs always behave
   // as if this were true, and RunWhileHeld delays the confirmation until it returns.
-  bool confirms_revocation_at_release = false;
+  std::optional<bool> confirms_revocation_at_release{};
 };
 
 struct ClientOptions {

@@ -23,6 +23,7 @@
 #include <lockd/cached_lock.h>
 #include <lockd/lockable.h>
 #include <lockd/multi_lock.h>
+#include <lockd/run_once.h>
 #include <lockd/state_callback.h>
 #include "tests/client/blocking_fixture.h"
 #include "tests/client/captured_stderr.h"
@@ -46,6 +47,15 @@ class ClientAcquire : public BlockingFixture {
     ClientOptions options = cluster_.client_options();
     options.session = std::move(session);
     return options;
+  }
+  // Returns the TTL and the grace of the lock's session in milliseconds, as the cluster has them.
+  std::string TimesOf(const DistributedLock& lock) {
+    const std::vector<SessionRecord> sessions = *observer_.ListSessions();
+    for (const SessionRecord& session : sessions) {
+      if (session.session_id.value() != lock.id().session_id) continue;
+      return std::to_string(session.ttl_ms) + " " + std::to_string(session.grace_ms);
+    }
+    return "no session";
   }
   bool IsBusy(const std::string& name) {
     return rival_.Acquire(name, kTry).status == AcquireStatus::kBusy;
@@ -77,6 +87,29 @@ TEST_F(ClientAcquire, AnElectionInheritsTheOptionsThatItDoesNotSet) {
   };
   EXPECT_TRUE(election.Run(1s, step).ok());
   EXPECT_EQ(steps, 1);
+}
+
+TEST_F(ClientAcquire, AnOptionThatEqualsTheDefaultOverridesThatOfTheClient) {
+  BlockingClient client(WithSession({.ttl = 60s, .grace = 20s}));
+  const auto times_with = [&](const SessionOptions& options) {
+    Lockable mutex(client, "a", options);
+    const std::scoped_lock guard(mutex);
+    return TimesOf(mutex.distributed_lock());
+  };
+  EXPECT_EQ(times_with({}), "60000 20000");
+  EXPECT_EQ(times_with({.ttl = 10s}), "10000 20000");
+  EXPECT_EQ(times_with({.grace = 0s}), "60000 0");
+}
+
+TEST_F(ClientAcquire, RunOnceInheritsTheOptionsThatItDoesNotSet) {
+  BlockingClient client(WithSession({.ttl = 60s, .grace = 20s}));
+  std::string times;
+  const auto job = [&](const DistributedLock& lock) {
+    times = TimesOf(lock);
+    return true;
+  };
+  std::ignore = RunOnce(client, "job", 1h, job, {.session = {.grace = 0s}});
+  EXPECT_EQ(times, "60000 0");
 }
 
 TEST_F(ClientAcquire, AClientOfAnotherClusterFailsForGood) {

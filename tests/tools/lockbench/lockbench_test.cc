@@ -91,7 +91,7 @@ TEST(LockbenchCommandLine, DefaultsFollowTheRateAndTheHold) {
   const Arguments all = Parsed({"--rate", "500", "--hold", "1s..5s"});
   EXPECT_EQ(all.in_flight, 1'024u + 2 * 1'500);
   EXPECT_EQ(all.warmup, std::chrono::seconds(6));
-  EXPECT_EQ(all.client.session.ttl, SessionOptions().ttl);
+  EXPECT_EQ(all.client.session.ttl, kDefaultTtl);
   EXPECT_EQ(Parsed({"--rate", "100000", "--hold", "5s"}).in_flight, kInFlightMax);
   EXPECT_EQ(Parsed({"--rate", "500", "--hold", "5s", "--keys", "2000"}).in_flight, 2'000u);
   EXPECT_EQ(Parsed({"--api", "a:1", "--hold", "9s"}).client.session.ttl, std::chrono::seconds(19));

@@ -66,7 +66,7 @@ TEST(StopTimes, MaxHoldSignalsComeInOrderAndWithinTheHold) {
 
 TEST(StopTimes, TheDefaultsOutlastThreeSecondsOfSilenceAndAFailoverAtEveryPhase) {
   using std::chrono::milliseconds;
-  const SessionOptions defaults = LockArguments().session;
+  const SessionFlags defaults = LockArguments().session;
   const BootClock::time_point renewed = At(100);
   const BootClock::time_point deadline = renewed + std::min(defaults.ttl, defaults.grace);
   for (milliseconds phase(0); phase <= KeepAliveInterval(defaults.ttl); ++phase) {

@@ -26,7 +26,7 @@ void IdleLoad::OpenFrom(uint64_t key) {
                              [this](AcquireResult result) { Acquired(std::move(result)); });
   });
   if (key + 1 == count_) return;
-  const Clock::duration period = opener_.options().ttl / 3;
+  const Clock::duration period = opener_.options().ttl.value_or(kDefaultTtl) / 3;
   timer_.expires_at(timer_.expiry() + period / static_cast<int64_t>(count_));
   timer_.async_wait([this, key](const boost::system::error_code& error) {
     if (!error) OpenFrom(key + 1);

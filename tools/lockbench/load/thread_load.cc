@@ -231,8 +231,7 @@ Load::Clock::time_point ThreadLoad::RunCycle(Lock& lock, uint64_t key, Clock::ti
 
 std::unique_ptr<Program> ThreadLoad::NewProgram(uint32_t client) const {
   if (!arguments_.api.empty())
-    return NewHttpProgram(arguments_.api[client % arguments_.api.size()],
-                          arguments_.client.session.ttl);
+    return NewHttpProgram(arguments_.api[client % arguments_.api.size()], arguments_.ttl);
   return NewLibraryProgram(arguments_.client, stop_acquires_.get_token());
 }
 

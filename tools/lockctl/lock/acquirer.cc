@@ -77,10 +77,12 @@ std::optional<int> Acquirer::Cancel(int signal) {
 }
 
 void Acquirer::MakeSource() {
-  SessionOptions options = lock_.session;
-  options.keep_alive_interval = KeepAliveInterval(options.ttl);
-  options.operation_timeout = arguments_.read.timeout;
-  options.confirms_revocation_at_release = !lock_.command.empty();
+  SessionOptions options{.owner_id = lock_.session.owner_id,
+                         .ttl = lock_.session.ttl,
+                         .grace = lock_.session.grace,
+                         .operation_timeout = arguments_.read.timeout,
+                         .keep_alive_interval = KeepAliveInterval(lock_.session.ttl),
+                         .confirms_revocation_at_release = !lock_.command.empty()};
   source_ = std::make_shared<internal::SessionSource>(
       internal::Internals::SharedOf(client_), std::move(options),
       internal::OpenTerms{.confirm_within = confirm_within_, .linger = Linger(lock_)});

@@ -19,12 +19,19 @@ namespace lockd::lockctl {
 // The largest value of --ttl and --grace for a command.
 inline constexpr std::chrono::milliseconds kSessionTimeMax = std::chrono::hours(1);
 
+// The values of --owner, --ttl and --grace.
+struct SessionFlags {
+  std::string owner_id;
+  std::chrono::milliseconds ttl = kDefaultTtl;
+  std::chrono::milliseconds grace = std::chrono::seconds(10);
+};
+
 struct LockArguments {
   [[nodiscard]] bool marks_success() const { return until_done || period.has_value(); }
 
   std::vector<Claim> claims;  // Not empty, and in the order of the command line.
   std::string value;
-  SessionOptions session{.ttl = std::chrono::seconds(10), .grace = std::chrono::seconds(10)};
+  SessionFlags session;
   AcquireOptions acquire;                   // The mode and the permits are in `claims` instead.
   std::chrono::milliseconds kill_after{0};  // If zero, KILL is sent only to protect the lock.
   std::chrono::milliseconds pause{0};       // If not zero, an outage freezes the job this long.

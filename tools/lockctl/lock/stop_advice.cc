@@ -14,13 +14,13 @@ std::string FlagWithValue(const char* flag, std::chrono::milliseconds value) {
   return absl::StrCat(flag, " ", FormatDurationMs(value.count()));
 }
 
-std::string LimitingFlag(const SessionOptions& session) {
+std::string LimitingFlag(const SessionFlags& session) {
   const std::chrono::milliseconds window = OutageWindow(session);
   return FlagWithValue(window < session.ttl ? "--grace" : "--ttl", window);
 }
 
 // Returns the flags that make `window` the outage window.
-std::string FlagsForWindow(const SessionOptions& session, std::chrono::milliseconds window) {
+std::string FlagsForWindow(const SessionFlags& session, std::chrono::milliseconds window) {
   std::vector<std::string> flags;
   if (session.ttl < window) flags.push_back(FlagWithValue("--ttl", window));
   if (session.grace.count() > 0 && session.grace < window) {
@@ -31,13 +31,13 @@ std::string FlagsForWindow(const SessionOptions& session, std::chrono::milliseco
 
 }  // namespace
 
-std::chrono::milliseconds OutageWindow(const SessionOptions& session) {
+std::chrono::milliseconds OutageWindow(const SessionFlags& session) {
   return session.grace.count() > 0 ? std::min(session.ttl, session.grace) : session.ttl;
 }
 
 std::vector<std::string> StartNotices(const LockArguments& lock) {
   std::vector<std::string> notices;
-  const SessionOptions& session = lock.session;
+  const SessionFlags& session = lock.session;
   const std::chrono::milliseconds window = OutageWindow(session);
   const std::chrono::milliseconds given = lock.has_ttl ? session.ttl : session.grace;
   if (lock.has_ttl != lock.has_grace && given > window) {
@@ -56,7 +56,7 @@ std::vector<std::string> StartNotices(const LockArguments& lock) {
   return notices;
 }
 
-std::string OutageAdvice(const SessionOptions& session) {
+std::string OutageAdvice(const SessionFlags& session) {
   const std::chrono::milliseconds window = OutageWindow(session);
   const std::chrono::milliseconds better =
       std::min(std::max({session.ttl, session.grace, 4 * window}), kSessionTimeMax);
@@ -67,7 +67,7 @@ std::string OutageAdvice(const SessionOptions& session) {
                       FormatDurationMs(better.count() / 2), ", and --pause even more");
 }
 
-std::string PauseAdvice(const SessionOptions& session, std::chrono::nanoseconds pause) {
+std::string PauseAdvice(const SessionFlags& session, std::chrono::nanoseconds pause) {
   return absl::StrCat("lockctl itself was paused for up to ",
                       FormatDurationMs(std::chrono::ceil<std::chrono::milliseconds>(pause).count()),
                       ", which is too long for ", LimitingFlag(session),
