@@ -52,7 +52,7 @@ absl::Status CheckClientOptions(const ClientOptions& options) {
     return absl::InvalidArgumentError(
         absl::StrCat("trace_id must have at most ", kTraceIdBytesMax, " bytes"));
   }
-  if (options.connect_timeout.count() <= 0) {
+  if (options.connect_timeout.value_or(kDefaultTimeout).count() <= 0) {
     return absl::InvalidArgumentError("connect_timeout must be positive");
   }
   if (options.backoff_min.count() <= 0 || options.backoff_max < options.backoff_min) {
@@ -139,7 +139,8 @@ std::shared_ptr<ClientShared> MakeClientShared(const asio::any_io_executor& exec
   const absl::StatusOr<std::vector<std::string>> endpoints = ParseEndpoints(options.endpoints);
   if (endpoints.ok()) options.endpoints = *endpoints;
   absl::Status checked = endpoints.ok() ? CheckClientOptions(options) : endpoints.status();
-  options.connect_timeout = client::Saturated(options.connect_timeout);
+  if (options.connect_timeout)
+    options.connect_timeout = client::Saturated(*options.connect_timeout);
   options.backoff_min = client::Saturated(options.backoff_min);
   options.backoff_max = client::Saturated(options.backoff_max);
   std::shared_ptr<client::ClientTls> tls;

@@ -37,12 +37,9 @@ NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& optio
     reader.endpoints = {address.ok() ? address->ToString() : endpoint};  // else the dial fails
     // A health check asks every node, so one that is down must not hold it up. A caller that has
     // chosen a timeout knows how slow its nodes are.
-    const bool has_defaults =
-        !shared.has_chosen_timeout && options.timeout == ReadOptions().timeout &&
-        reader.connect_timeout_ms == client::FinderOptions().connect_timeout_ms;
-    if (has_defaults) reader.silence_ms = 2'000;
+    if (!options.timeout && !shared.options.connect_timeout) reader.silence_ms = 2'000;
   }
-  reader.timeout = client::Saturated(options.timeout);
+  reader.timeout = client::Saturated(options.timeout.value_or(kDefaultTimeout));
   reader.any_node = options.stale || !endpoint.empty();
   if (reader.any_node) reader.first_endpoint.clear();
   reader.once = !endpoint.empty();

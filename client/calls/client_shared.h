@@ -59,7 +59,9 @@ struct ClientShared {
     finder->endpoints = options.endpoints;
     finder->first_endpoint = loop.cluster->first_endpoint();
     finder->greeting = {.client_name = options.client_name, .trace_id = options.trace_id};
-    finder->connect_timeout_ms = options.connect_timeout.count();
+    if (options.connect_timeout.has_value()) {
+      finder->connect_timeout_ms = finder->attempt_timeout_ms = options.connect_timeout->count();
+    }
     finder->backoff_ms_min = options.backoff_min.count();
     finder->backoff_ms_max = options.backoff_max.count();
   }
@@ -78,8 +80,6 @@ struct ClientShared {
   // -- loop --
   const std::shared_ptr<WaitMonitor> waits = std::make_shared<WaitMonitor>();
   Random random;
-  // lockctl sets this for --timeout, whose value may equal the default. See ReaderOptionsOf.
-  bool has_chosen_timeout = false;
   bool has_ended = false;  // set by CloseAll; later calls fail
   std::vector<std::weak_ptr<CallCancellation>> calls;
   std::vector<std::weak_ptr<SessionCore>> sessions;

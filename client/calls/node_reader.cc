@@ -88,13 +88,9 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
   co_return refusal_.ok() ? Unreached() : refusal_;
 }
 
-// A node that has sent its hello gets less time than a dial, so that a call with the default timeout
-// can try another node. A caller that has chosen a connect timeout knows how slow its nodes are.
 std::chrono::milliseconds NodeReader::attempt_timeout() const {
   if (options_.expects_slow_reply) return options_.timeout;
-  const std::chrono::milliseconds connect(options_.connect_timeout_ms);
-  const bool is_default = options_.connect_timeout_ms == FinderOptions().connect_timeout_ms;
-  return is_default ? std::chrono::milliseconds(2'000) : connect;
+  return std::chrono::milliseconds(options_.attempt_timeout_ms);
 }
 
 void NodeReader::AwaitReply() {

@@ -58,7 +58,10 @@ struct FinderOptions {
   std::string first_endpoint;          // if this is not an endpoint, a random one comes first
   Greeting greeting;
   int64_t connect_timeout_ms = 5'000;  // from the dial to the hello
-  // If set, it replaces that timeout until the node begins a TLS handshake.
+  // From the request of a NodeReader to its reply. It is less than a dial gets, so that a call with
+  // the default timeout can try another node.
+  int64_t attempt_timeout_ms = 2'000;
+  // If set, it replaces the connect timeout until the node begins a TLS handshake.
   std::optional<int64_t> silence_ms{};
   int64_t backoff_ms_min = 20;
   int64_t backoff_ms_max = 1'000;

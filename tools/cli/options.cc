@@ -142,6 +142,15 @@ CLI::Option* AddDuration(CLI::App& app, const std::string& name, std::chrono::mi
       [value, range](const std::string& text) { return TakeDuration(text, range, value); });
 }
 
+CLI::Option* AddDuration(CLI::App& app, const std::string& name,
+                         std::optional<std::chrono::milliseconds>* value,
+                         const DurationRange& range, const std::string& help) {
+  return AddText(app, name, "DUR", absl::StrCat(help, " (", range.ToString(), ")"),
+                 [value, range](const std::string& text) {
+                   return TakeDuration(text, range, &value->emplace());
+                 });
+}
+
 CLI::Option* AddCount(CLI::App& app, const std::string& name, uint64_t* value, uint64_t min,
                       uint64_t max, const std::string& help) {
   const std::string allowed = absl::StrCat(min, "..", max);

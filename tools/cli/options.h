@@ -60,6 +60,9 @@ struct DurationRange {
                                        std::chrono::milliseconds* value);
 CLI::Option* AddDuration(CLI::App& app, const std::string& name, std::chrono::milliseconds* value,
                          const DurationRange& range, const std::string& help);
+CLI::Option* AddDuration(CLI::App& app, const std::string& name,
+                         std::optional<std::chrono::milliseconds>* value,
+                         const DurationRange& range, const std::string& help);
 CLI::Option* AddCount(CLI::App& app, const std::string& name, uint64_t* value, uint64_t min,
                       uint64_t max, const std::string& help);
 

@@ -30,7 +30,6 @@ template <typename Result, typename Start>
 Result Await(const Arguments& arguments, Start start) {
   boost::asio::io_context context(1);
   Client client(context, arguments.client);
-  internal::Internals::SharedOf(client)->has_chosen_timeout = arguments.has_timeout;
   std::optional<Result> result;
   start(client, [&result](Result completed) { result.emplace(std::move(completed)); });
   context.run();

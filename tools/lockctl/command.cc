@@ -16,7 +16,7 @@ namespace lockd::lockctl {
 ReadOptions LeaseCallOptions(const Arguments& arguments, std::chrono::milliseconds timeout) {
   constexpr std::chrono::milliseconds kTimeoutMax = std::chrono::minutes(1);
   ReadOptions options = arguments.read;
-  if (!arguments.has_timeout) options.timeout = std::clamp(timeout, options.timeout, kTimeoutMax);
+  if (!arguments.has_timeout()) options.timeout = std::clamp(timeout, kDefaultTimeout, kTimeoutMax);
   return options;
 }
 
@@ -37,7 +37,6 @@ void AddCommonFlags(CLI::App& app, Arguments* arguments, const std::string& json
   cli::AddDuration(app, "--timeout", &arguments->read.timeout, {1, kDayMs},
                    "how long to wait for a reply from the cluster (not for a lock); default 5s, "
                    "or up to 1m to renew or release a lease")
-      ->each([arguments](const std::string&) { arguments->has_timeout = true; })
       ->group(kConnectionGroup);
 }
 

@@ -23,10 +23,14 @@ namespace lockd::lockctl {
 
 // The values of the flags that every command accepts.
 struct Arguments {
+  [[nodiscard]] bool has_timeout() const { return read.timeout.has_value(); }
+  [[nodiscard]] std::chrono::milliseconds timeout() const {
+    return read.timeout.value_or(kDefaultTimeout);
+  }
+
   // A job is stopped after half of the TTL, so lockctl must notice the end of an outage soon.
   ClientOptions client{.backoff_max = std::chrono::milliseconds(250)};
-  ReadOptions read{.timeout = std::chrono::seconds(5)};
-  bool has_timeout = false;  // whether the command line has --timeout
+  ReadOptions read;
   bool json = false;
   std::optional<std::string> env_file{};
 };

@@ -268,8 +268,8 @@ class Client {
         std::forward<CompletionToken>(token), options);
   }
 
-  // void(absl::StatusOr<NodeStatus>). Returns the status of the node at this address. With the default
-  // `timeout` and `connect_timeout`, it gives up after 2 s unless the node has begun a TLS handshake.
+  // void(absl::StatusOr<NodeStatus>). Returns the status of the node at this address. Without a
+  // `timeout` or `connect_timeout`, it gives up after 2 s unless the node has begun a TLS handshake.
   template <typename CompletionToken = internal::DefaultToken>
   auto GetStatus(std::string endpoint, ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::GetStatusCall, absl::StatusOr<NodeStatus>>(

@@ -78,8 +78,8 @@ struct ClientOptions {
   std::vector<std::string> endpoints = {kDefaultEndpoint};
   std::string client_name{};  // for the servers' logs, at most 64 bytes
   // How long a node may take from the dial to its first reply, plus three round trips. The client
-  // does not wait for that: after 250 ms it also dials the next node.
-  std::chrono::milliseconds connect_timeout{5'000};
+  // does not wait for that: after 250 ms it also dials the next node. The default is 5 s.
+  std::optional<std::chrono::milliseconds> connect_timeout{};
   // Pause before the next dial. It doubles with each failure, with jitter.
   std::chrono::milliseconds backoff_min{20};
   std::chrono::milliseconds backoff_max{1'000};
@@ -142,7 +142,7 @@ struct ReadOptions {
   // If true, any node replies from its own state, which may be old. Otherwise the leader replies,
   // and the read is linearizable.
   bool stale = false;
-  std::chrono::milliseconds timeout{5'000};
+  std::optional<std::chrono::milliseconds> timeout{};  // The default is 5 s.
   // The number of waiters that GetLock lists, at most 100.
   uint32_t queue_max = 0;
   // The number of ended holds that GetLock lists, at most 10.
@@ -152,8 +152,8 @@ struct ReadOptions {
 struct SnapshotOptions {
   // If true, the node takes the snapshot without asking the leader, so it may be behind.
   bool stale = false;
-  // The timeout of each request except the one that writes the snapshot.
-  std::chrono::milliseconds timeout{5'000};
+  // The timeout of each request except the one that writes the snapshot. The default is 5 s.
+  std::optional<std::chrono::milliseconds> timeout{};
   // The time that the node has to write, sync and verify the snapshot.
   std::chrono::milliseconds take_timeout{600'000};
 };

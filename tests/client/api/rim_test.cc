@@ -432,7 +432,11 @@ TEST(Rim, ASnapshotOfANodeThatDoesNotAnswerIsUnavailable) {
   for (const bool stale : {false, true}) {
     SnapshotOptions options;
     options.stale = stale;
-    (stale ? options.take_timeout : options.timeout) = 200ms;
+    if (stale) {
+      options.take_timeout = 200ms;
+    } else {
+      options.timeout = 200ms;
+    }
     absl::StatusOr<SnapshotRecord> taken = SnapshotRecord();
     client.TakeSnapshot(node.address(), options,
                         [&](absl::StatusOr<SnapshotRecord> result) { taken = std::move(result); });

@@ -142,6 +142,17 @@ TEST_F(NamedNode, GetsTheConnectTimeoutIfTheCallerHasSetATimeout) {
   EXPECT_EQ(SecondsToFail([&](auto done) { client.GetStatus(node_, {}, done); }), 3);
 }
 
+TEST_F(NamedNode, ATimeoutThatEqualsTheDefaultCountsAsSet) {
+  cluster_.SetUnreachable(true);
+  EXPECT_EQ(SecondsToFail([&](auto done) { client_.GetStatus(node_, {.timeout = 5s}, done); }), 5);
+  const SnapshotOptions chosen{.stale = true, .timeout = 5s};
+  EXPECT_EQ(SecondsToFail([&](auto done) { client_.TakeSnapshot(node_, chosen, done); }), 5);
+  ClientOptions options = cluster_.client_options();
+  options.connect_timeout = 5s;
+  Client client(context_, options);
+  EXPECT_EQ(SecondsToFail([&](auto done) { client.GetStatus(node_, {}, done); }), 5);
+}
+
 TEST_F(NamedNode, ASnapshotThatNeedsTheLeaderOutlastsThreeSecondsOfSilence) {
   cluster_.SetUnreachable(true);
   std::optional<absl::Status> status;

@@ -43,7 +43,8 @@ CLI::App& TransferCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 
 int TransferCommand::Run(const Arguments& arguments) const {
   ReadOptions options = arguments.read;
-  options.timeout += std::chrono::seconds(2);  // The leader waits this long for a late winner.
+  // The leader waits this much longer for a late winner.
+  options.timeout = arguments.timeout() + std::chrono::seconds(2);
   const auto record =
       Await<absl::StatusOr<TransferRecord>>(arguments, [&](Client& client, auto done) {
         client.TransferLeadership(NodeId(to_node_id), options, std::move(done));

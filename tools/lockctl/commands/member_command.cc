@@ -70,7 +70,7 @@ int ChangeExitStatus(ChangeMembersStatus status) {
 bool AwaitCurrentLeader(const Arguments& arguments) {
   ReadOptions options;
   options.timeout =
-      std::min<std::chrono::milliseconds>(arguments.read.timeout, std::chrono::seconds(3));
+      std::min<std::chrono::milliseconds>(arguments.timeout(), std::chrono::seconds(3));
   const auto read = Await<absl::StatusOr<std::vector<Setting>>>(
       arguments, [&](Client& client, auto done) { client.GetSettings(options, std::move(done)); });
   return !absl::IsUnavailable(read.status()) && !absl::IsDeadlineExceeded(read.status());

@@ -119,7 +119,7 @@ int EndAllOf(const std::string& principal, const EndSessionOptions& options,
 int UnlockOldHolds(FencingToken through, UnlockOptions options, const Arguments& arguments) {
   options.token = through;
   options.by = Operator();
-  options.timeout = arguments.read.timeout;
+  options.timeout = arguments.timeout();
   const auto ended = Await<absl::StatusOr<uint64_t>>(arguments, [&](Client& client, auto done) {
     UnlockThrough(client, options, std::move(done));
   });
@@ -182,7 +182,7 @@ int UnlockCommand::Run(const Arguments& arguments) const {
   UnlockOptions options = unlock;
   options.token = unlocked.token;
   options.by = Operator();
-  options.timeout = arguments.read.timeout;
+  options.timeout = arguments.timeout();
   const auto record = Await<absl::StatusOr<UnlockRecord>>(
       arguments, [&](Client& client, auto done) { client.Unlock(name, options, std::move(done)); });
   if (!record.ok()) return Report(arguments, record.status());
@@ -220,7 +220,7 @@ std::string SessionCommand::Complete(const std::optional<std::vector<std::string
 int SessionCommand::Run(const Arguments& arguments) const {
   EndSessionOptions options = end;
   options.by = Operator();
-  options.timeout = arguments.read.timeout;
+  options.timeout = arguments.timeout();
   if (!principal.empty()) return EndAllOf(principal, options, arguments);
   const auto record =
       Await<absl::StatusOr<EndSessionRecord>>(arguments, [&](Client& client, auto done) {

@@ -151,8 +151,8 @@ void AcquireRun::OnSignal(int signal) {
 
 void AcquireRun::CheckOldLease(const LeaseRecord& old) {
   ReadOptions options = arguments_.read;
-  if (!arguments_.has_timeout && lock_.acquire.wait != kWaitWithoutLimit) {
-    options.timeout = std::max(options.timeout, lock_.acquire.wait);  // as in Acquirer
+  if (!arguments_.has_timeout() && lock_.acquire.wait != kWaitWithoutLimit) {
+    options.timeout = std::max(kDefaultTimeout, lock_.acquire.wait);  // as in Acquirer
   }
   const auto on_checked = [this, old, options](const absl::StatusOr<bool>& may_be_held) {
     if (!may_be_held.ok()) {

@@ -55,7 +55,7 @@ Acquirer::Acquirer(boost::asio::io_context& context, Client& client, const Argum
 
 void Acquirer::Start() {
   const bool wait_covers_connecting =
-      !arguments_.has_timeout && (lock_.again || lock_.acquire.wait != kWaitWithoutLimit);
+      !arguments_.has_timeout() && (lock_.again || lock_.acquire.wait != kWaitWithoutLimit);
   if (waits_since_.has_value() || wait_covers_connecting) waits_since_ = BootClock::now();
   MakeSource();
   Wait();

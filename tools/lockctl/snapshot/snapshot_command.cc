@@ -131,7 +131,7 @@ Attempt TakeFrom(const Arguments& arguments, const std::string& endpoint) {
   SnapshotOptions options;
   options.stale = arguments.read.stale;
   options.timeout = arguments.read.timeout;
-  options.take_timeout = std::max(options.take_timeout, options.timeout);
+  options.take_timeout = std::max(options.take_timeout, arguments.timeout());
   auto taken = Await<absl::StatusOr<SnapshotRecord>>(arguments, [&](Client& client, auto done) {
     client.TakeSnapshot(endpoint, options, std::move(done));
   });

@@ -223,7 +223,7 @@ class EventStream {
 // Returns the exit status.
 int FollowEvents(const Arguments& arguments, WatchOptions watch,
                  const std::function<std::string(const LockEvent&)>& show) {
-  watch.timeout = arguments.read.timeout;
+  watch.timeout = arguments.timeout();
   return EventStream(arguments, std::move(watch), show).Run();
 }
 
