@@ -176,17 +176,15 @@ class ConnectionPoolTest(CoreTestCase):
         self.assertTrue(self.acquire(0.11).token)
 
     def test_a_follower_relays_until_the_leader_is_reachable_again(self) -> None:
-        for offered, used in ((0xFF, wire.FEATURE_RELAY), (0x0F, wire.FEATURE_SIMPLE)):
-            self.start("a,b", grace=3)
-            self.nodes["b"] = {wire.HELLO: lambda request: hello(leader="a", features=request.features & offered)}
-            hold = self.acquire()
-            self.nodes["a"] = dict.fromkeys(REPLIES, SILENT)
-            self.run_for(6 * TTL)
-            self.assertEqual((hold.loss, len(self.sent(wire.ATTACH, "b"))), ("", 1))
-            self.assertEqual(self.sent(wire.HELLO, "b")[-1].features & (wire.FEATURE_RELAY | wire.FEATURE_SIMPLE), used)
-            self.nodes["a"] = {}
-            self.run_for(30)
-            self.assertEqual((hold.loss, list(self.links.values())), ("", ["a"]))
+        self.start("a,b", grace=3)
+        self.nodes["b"] = {wire.HELLO: lambda request: hello(leader="a", features=request.features)}
+        hold = self.acquire()
+        self.nodes["a"] = dict.fromkeys(REPLIES, SILENT)
+        self.run_for(6 * TTL)
+        self.assertEqual((hold.loss, len(self.sent(wire.ATTACH, "b"))), ("", 1))
+        self.nodes["a"] = {}
+        self.run_for(30)
+        self.assertEqual((hold.loss, list(self.links.values())), ("", ["a"]))
 
     def test_a_holder_tries_a_balancer_eight_times_in_three_seconds(self) -> None:
         for first in "ab":

@@ -6,12 +6,14 @@ from typing import Any
 from lockd import lock_pb2 as pb
 from lockd.core import wire
 
+FEATURE_SIMPLE = 1
+
 
 class RawConnection:
     """Sends the hello of a simple client by default. Methods raise OSError if the node closes the connection."""
 
     def __init__(self, connected: socket.socket, tls: ssl.SSLContext | None = None, access_token: bytes = b"",
-                 features: int = wire.FEATURE_SIMPLE | wire.FEATURE_DENIALS) -> None:
+                 features: int = FEATURE_SIMPLE | wire.FEATURE_DENIALS) -> None:
         self._socket = tls.wrap_socket(connected, server_hostname="127.0.0.1") if tls else connected
         self._decoder = wire.Decoder()
         self._request_id = 0

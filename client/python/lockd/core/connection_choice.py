@@ -6,8 +6,6 @@ from .address_book import Address
 from .link import Link, State
 from .operations import NEVER
 
-_SIMPLE_AFTER = 0.5  # seconds for which old followers must name a leader before hellos ask for their kind of relay
-
 
 class ConnectionChoice:
     """The leader is taken at once. A relay may have to wait, because it and the later move cost two handshakes."""
@@ -17,31 +15,24 @@ class ConnectionChoice:
         self._is_direct = False  # The last search ended at a leader's own address.
         self._used_leader = 0  # the node that led then
         self._named_leader = 0  # by the last hello of this search that named one
-        self._named_at = self._simple_at = NEVER
+        self._named_at = NEVER
 
     def on_search(self) -> None:
-        self._named_leader, self._simple_at = 0, NEVER
+        self._named_leader = 0
 
     def on_hello(self, link: Link, now: float) -> None:
         """Records a hello that arrives during a search, and names another node as the leader."""
         if link.hello.leader.node_id != self._named_leader:
-            # A simple relay costs waiters their places in the queues, so each new leader gets its own chance first.
-            self._named_leader, self._named_at, self._simple_at = link.hello.leader.node_id, now, NEVER
-        if not link.offers(link.relay_feature):  # Followers up to 0.3.0 relay only for simple clients.
-            self._simple_at = min(self._simple_at, now + _SIMPLE_AFTER + 4 * link.round_trip)
+            self._named_leader, self._named_at = link.hello.leader.node_id, now
 
     def on_taken(self, link: Link, leader: Address | None) -> None:
         self._is_direct = not link.is_relay and leader is link.address
         self._used_leader = link.hello.leader.node_id
         self.on_search()
 
-    def relay_feature(self, now: float) -> int:
-        """Returns the bit with which a hello should ask a follower for a relay."""
-        return wire.FEATURE_SIMPLE if now >= self._simple_at else wire.FEATURE_RELAY
-
     def relay_at(self, relay: Link, leader: Address, links: Iterable[Link], began_at: float, round_trip: float) -> float:
         """Returns from when the search that began at `began_at` may take this relay, or NEVER."""
-        if not relay.offers(relay.relay_feature) or (relay.is_simple and self._simple_at == NEVER):
+        if not relay.offers(wire.FEATURE_RELAY):
             return NEVER
         if not relay.offers(wire.FEATURE_POLL):  # The connection cannot be kept for later.
             return -NEVER

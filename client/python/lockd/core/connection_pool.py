@@ -181,8 +181,7 @@ class ConnectionPool:
         is_searching = self.mode is Mode.SEARCHING
         peers = self._search.peers_of(address)
         open_dials = sum(link.address is address and not link.hello for link in self.links.values())
-        feature = wire.FEATURE_RELAY if address is self.book.leader else self._choice.relay_feature(now)
-        dial = Link(next(self._link_ids), address, feature, now, self._outputs)
+        dial = Link(next(self._link_ids), address, now, self._outputs)
         dial.node = address.node if address.is_own or not is_searching else 0
         # Behind a balancer, the first dial may reach a frozen node, and the second a busy one.
         dial.is_short = open_dials >= (2 if address.is_endpoint and peers == 1 else 1)

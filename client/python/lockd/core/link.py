@@ -39,10 +39,8 @@ class State(enum.Enum):
 class Link:
     """Matches replies to requests, and tracks since when the node has owed a reply."""
 
-    def __init__(self, link_id: int, address: Address, relay_feature: int, now: float, outputs: Outputs) -> None:
+    def __init__(self, link_id: int, address: Address, now: float, outputs: Outputs) -> None:
         self.id, self.address, self.endpoint = link_id, address, address.endpoint
-        self.relay_feature = relay_feature  # the bit with which the hello asks for a relay
-        self.is_simple = relay_feature == wire.FEATURE_SIMPLE  # the relay of nodes up to 0.3.0, which has no pushes
         self.is_relay = False  # The node forwards requests to the leader.
         self.dialed_at = self.heard_at = now
         self.hello: Any = None  # the last one
@@ -73,7 +71,7 @@ class Link:
 
     def renewed(self, now: float) -> "Link":
         """Returns a spare for the same connection, without the pending requests."""
-        link = Link(self.id, self.address, self.relay_feature, now, self._outputs)
+        link = Link(self.id, self.address, now, self._outputs)
         link.identity, link.decoder, link.round_trip = self.identity, self.decoder, self.round_trip
         link.hello, link.node, link.state, link.due_at = self.hello, self.node, State.SPARE, now
         return link
@@ -83,8 +81,7 @@ class Link:
 
     def greet(self, identity: LinkIdentity, cluster_id: int) -> None:
         self.identity = identity
-        features = wire.FEATURE_MARKS | wire.FEATURE_DENIALS | self.relay_feature
-        features |= 0 if self.is_simple else wire.FEATURE_POLL | wire.FEATURE_SPARE
+        features = wire.FEATURE_MARKS | wire.FEATURE_DENIALS | wire.FEATURE_RELAY | wire.FEATURE_POLL | wire.FEATURE_SPARE
         hello = pb.ClientHello(magic=wire.MAGIC, version_min=1, version_max=1, features=features, cluster_id=cluster_id,
                                client_name=b"python3-lockd", token=identity.access_token)
         self._outputs.send.append((self.id, wire.frame(wire.HELLO, 0, hello.SerializeToString())))
@@ -100,7 +97,7 @@ class Link:
             self.address.node = hello.node_id
             self.round_trip = min((now - self.dialed_at) / 2, timers.ROUND_TRIP_MAX)
         self.hello, self.node = hello, hello.node_id
-        self.is_relay = self.is_simple or hello.leader.node_id != hello.node_id
+        self.is_relay = hello.leader.node_id != hello.node_id
         self.state, self.due_at, self.overdue_at, self.is_unheard = State.ANSWERED, NEVER, NEVER, False
         self.on_heard(now)
 

@@ -36,7 +36,6 @@ class _Attempt:
     token = 0
     granted_ms = 0  # in cluster time; only with a maximum hold time
     is_revoked = False
-    is_probe = False  # sent to a simple relay without a wait, to learn whether the real request will be queued
     releases: list[Release] | None = None  # not None once the release has started
 
     def __init__(self, acquire: Acquire, sent_at: float) -> None:
@@ -163,14 +162,9 @@ class Locks:
 
     # ---- Sending
 
-    def on_attached(self, link: Link) -> None:
+    def on_attached(self) -> None:
         self._repeats = list(self.window.unanswered)
         self._paused_until = -NEVER
-        if link.is_simple:  # A simple relay pushes no outcomes, so queued requests must be sent anew.
-            for acquire, attempt in list(self._attempt_of.items()):
-                if not acquire.is_done and attempt.id not in self.window.unanswered:
-                    self.withdraw(acquire)
-                    self.add(acquire)
 
     def send(self, link: Link, now: float) -> float:
         """Sends the mutations that are due. Returns the time of the next step."""
@@ -193,25 +187,21 @@ class Locks:
         request = acquire.spec.to_request()
         request.wait_ms = -1 if acquire.wait_until == NEVER else max(0, int((acquire.wait_until - now) * 1000 + 0.999))
         attempt = _Attempt(acquire, now)
-        if link.is_simple and request.wait_ms and not acquire.was_queued:  # It would not report QUEUED.
-            attempt.is_probe, request.wait_ms = True, 0
         mutation = self.window.add(self.session_id, wire.ACQUIRE, request, attempt, now)
         attempt.id = mutation.sequence
         self._attempts[attempt.id] = self._attempt_of[acquire] = attempt
         self._transmit(link, mutation, now)
 
     def _transmit(self, link: Link, mutation: Mutation, now: float) -> None:
-        link.send(mutation.opcode, mutation.payload, now, self._on_reply, mutation,
-                  link.is_simple and mutation.opcode == wire.ACQUIRE)
+        link.send(mutation.opcode, mutation.payload, now, self._on_reply, mutation)
 
     def _unblock(self, link: Link, now: float) -> float:
         """Cancels the oldest mutation and queues it anew, if it is an acquire that keeps the window from advancing.
 
-        An acquire can stay unanswered for long: a simple relay replies only with the outcome, and an overloaded leader
-        rejects the acquire again and again. Returns the time of the next check, or NEVER.
+        An overloaded leader can reject an acquire again and again. Returns the time of the next check, or NEVER.
         """
         oldest = self.window.oldest()
-        if oldest.opcode != wire.ACQUIRE or not (link.is_simple or self.overload) or not self.window.room():
+        if oldest.opcode != wire.ACQUIRE or not self.overload or not self.window.room():
             return NEVER
         if now < oldest.created_at + _BLOCKING_MAX:
             return oldest.created_at + _BLOCKING_MAX
@@ -307,21 +297,13 @@ class Locks:
         if result == pb.ACQUIRE_RESULT_GRANTED:
             self._on_granted(attempt, reply.grant, now)
         elif result == pb.ACQUIRE_RESULT_QUEUED:
-            if attempt.acquire:
-                self._on_queued(attempt.acquire)
+            if (acquire := attempt.acquire) and not acquire.was_queued:
+                acquire.was_queued = True
+                self._outputs.queued.append(acquire)
         else:
             cause = _describe_result(reply)
-            acquire = self._forget(attempt)
-            if acquire and attempt.is_probe and not cause:
-                self._on_queued(acquire)
-                self.add(acquire)
-            elif acquire:
+            if acquire := self._forget(attempt):
                 self._outputs.complete(acquire, not_granted(Unavailable, acquire, cause) if cause else busy(acquire))
-
-    def _on_queued(self, acquire: Acquire) -> None:
-        if not acquire.was_queued:
-            acquire.was_queued = True
-            self._outputs.queued.append(acquire)
 
     def _on_granted(self, attempt: _Attempt, grant: Any, now: float) -> None:
         if not grant.token:

@@ -161,10 +161,10 @@ class Session:
 
     def _send(self, link: Link, opcode: int, request: Any, now: float) -> None:
         self._in_flight.add(opcode)
-        link.send(opcode, request.SerializeToString(), now, self._on_reply, (link, opcode, now))
+        link.send(opcode, request.SerializeToString(), now, self._on_reply, (opcode, now))
 
-    def _on_reply(self, context: tuple[Link, int, float], reply: Any, now: float) -> None:
-        link, opcode, sent = context
+    def _on_reply(self, context: tuple[int, float], reply: Any, now: float) -> None:
+        opcode, sent = context
         self._in_flight.discard(opcode)
         if self.has_ended:
             return
@@ -179,7 +179,7 @@ class Session:
                 self.locks.lease = lease if lease.remaining(now) > now - sent else None
                 self.locks.overload = ""
                 self._hold_clock.on_renewal(sent, reply.stamp.cluster_time_ms)
-                self._on_attached(link, reply.epoch, sent, now)
+                self._on_attached(reply.epoch, sent, now)
         elif opcode == wire.PING:
             self._waiter_interval = reply.waiter_interval_ms / 1000
             if self.locks.lease and reply.epoch == self._epoch:
@@ -197,7 +197,7 @@ class Session:
             if opcode == wire.ATTACH:
                 for outcome in reply.outcomes:
                     self.locks.on_outcome(outcome, now)
-                self._on_attached(link, reply.epoch, sent, now)
+                self._on_attached(reply.epoch, sent, now)
 
     def _new_lease(self, sent: float, now: float) -> Lease | None:
         """Returns a lease that starts at `sent`, or None if it would be over already."""
@@ -205,13 +205,13 @@ class Session:
         lease = Lease(self._config.ttl * rate, sent, self._config.grace * rate)
         return lease if lease.remaining(now) else None
 
-    def _on_attached(self, link: Link, epoch: int, sent: float, now: float) -> None:
+    def _on_attached(self, epoch: int, sent: float, now: float) -> None:
         if self.locks.lease:
             self.locks.lease.confirm(sent, now)
         self.is_attached, self._epoch = True, epoch
         self._pinged_at = -NEVER  # Until the leader gets a ping with this epoch, a close starts no grace.
         self._renew_at = sent + self._renewal_interval()
-        self.locks.on_attached(link)
+        self.locks.on_attached()
 
     def _on_error(self, opcode: int, error: Any, now: float) -> None:
         message = wire.text(error.message)
