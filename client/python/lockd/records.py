@@ -21,7 +21,7 @@ class Holder:
     permits: int
     value: bytes
     since: datetime
-    of: int = 0  # the limit that the holder gave with `permits`; 0 from nodes up to version 0.2.0
+    of: int = 0  # the limit that the holder gave with `permits`
 
 
 @dataclass(frozen=True)
@@ -62,16 +62,13 @@ def hold_end(number: int) -> str:
 
 
 def lock_info(record: Any, name: bytes) -> LockInfo:
-    # A node at feature level 1 describes its only hold in the record itself.
-    holds = record.holds or ([record] if record.status == pb.LOCK_STATUS_HELD else [])
-    live = [hold for hold in holds if not getattr(hold, "is_closed", False) and not getattr(hold, "is_restored", False)]
+    live = [hold for hold in record.holds if not hold.is_closed and not hold.is_restored]
     holders = tuple(
-        Holder(decode(hold.owner_id), hold.session_id, hold.token, _MODES.get(hold.mode, "unknown"),
-               getattr(hold, "permits", 0), getattr(hold, "value", b""),
-               datetime.fromtimestamp(hold.timestamp / 1000, timezone.utc), getattr(hold, "of", 0))
+        Holder(decode(hold.owner_id), hold.session_id, hold.token, _MODES.get(hold.mode, "unknown"), hold.permits, hold.value,
+               datetime.fromtimestamp(hold.timestamp / 1000, timezone.utc), hold.of)
         for hold in live if hold.token)  # A hold without a token is a reservation for a request with several names.
-    may_omit_holders = record.hold_count > len(holds) and not record.is_delayed
-    status = "held" if live or may_omit_holders else "delayed" if holds else "free"
+    may_omit_holders = record.hold_count > len(record.holds) and not record.is_delayed
+    status = "held" if live or may_omit_holders else "delayed" if record.holds else "free"
     return LockInfo(decode(name), status, holders, record.waiters, hold_end(record.previous))
 
 

@@ -3,10 +3,10 @@ import unittest
 
 import lockd
 from core_fixture import FROZEN, FULL, QUEUED, TTL, CoreTestCase, members
-from fake_node import HANG_UP, SILENT, hello
+from fake_node import HANG_UP, SILENT
 from lockd import lock_pb2 as pb
 from lockd.core import window, wire
-from lockd.core.operations import NEVER, Acquire, Drain, Release, SetValue
+from lockd.core.operations import NEVER, Acquire, Drain, Release
 
 
 class CoreTest(CoreTestCase):
@@ -143,18 +143,12 @@ class CoreTest(CoreTestCase):
 
     # ---- Lost sessions
 
-    def start_at_level_six(self) -> None:
-        self.start("a")
-        self.nodes["a"][wire.HELLO] = greeting = hello()
-        greeting.feature_level = 6
-
     def lose(self, count: int = 1) -> list[Acquire]:
         holds = [self.acquire() for _ in range(count)]
         self.now += TTL
         return holds
 
     def test_a_lost_session_is_given_back_after_its_last_release(self) -> None:
-        self.start_at_level_six()
         revoked = self.acquire()
         self.push(wire.HOLD_MARKED, pb.HoldMarked(session_id=17, marks=pb.HoldMarks(revoked_acquire_ids=[1])))
         for hold in 2 * self.lose(2):
@@ -165,7 +159,6 @@ class CoreTest(CoreTestCase):
             session_id=17, nonce=self.sent(wire.OPEN)[0].nonce, is_lost=True)])
 
     def test_giving_back_is_repeated_until_a_final_reply_and_delays_nothing(self) -> None:
-        self.start_at_level_six()
         replies = [HANG_UP, FULL, pb.Error(code=pb.ERROR_CODE_INVALID_ARGUMENT)]
         self.nodes["a"][wire.ABANDON] = lambda _: replies.pop(0)
         self.assertTrue(self.do(Release(*self.lose()), 0).is_done)
@@ -173,17 +166,13 @@ class CoreTest(CoreTestCase):
         self.run_for(2 * TTL)
         self.assertEqual((replies, self.machine.outputs.warnings, self.machine.step(self.now)), ([], [], NEVER))
 
-    def test_nothing_is_given_back_to_an_old_node_or_before_the_deadline(self) -> None:
-        self.do(Release(*self.lose()), TTL)
-        self.assertEqual(self.sent(wire.ABANDON), [])
-        self.start_at_level_six()
+    def test_nothing_is_given_back_before_the_deadline(self) -> None:
         self.nodes["a"][wire.KEEP_ALIVE] = pb.Error(code=pb.ERROR_CODE_WRONG_SECRET)
         hold = self.acquire(2 * TTL)
         self.do(Release(hold), TTL)
         self.assertEqual((hold.was_taken_away, self.sent(wire.ABANDON)), (True, []))
 
     def test_a_grant_that_was_missed_in_an_outage_is_unused_despite_an_earlier_hold(self) -> None:
-        self.start_at_level_six()
         self.do(Release(self.acquire()))
         self.nodes["a"][wire.ACQUIRE] = QUEUED
         waiter = self.acquire(wait=2 * TTL, at_least_ms=3_600_000)
@@ -321,16 +310,6 @@ class CoreTest(CoreTestCase):
         self.assertTrue(waiter.token)
         heads = [request.mutation for _, _, request in self.requests if hasattr(request, "mutation")]
         self.assertEqual(max(head.sequence - head.acknowledged_through for head in heads), window.SIZE)
-
-    def test_a_node_that_does_not_know_an_opcode_costs_no_lock(self) -> None:
-        hold = self.acquire()
-        [link] = self.links
-        self.nodes["a"][wire.SET_VALUE] = SILENT
-        change = self.do(SetValue(hold, b"new"))
-        self.push(wire.REASON, pb.Reason(code=pb.ERROR_CODE_PROTOCOL, message=b"unknown opcode"))
-        self.run_for(2 * TTL)
-        self.assert_fails(change, lockd.Refused, "too old")
-        self.assertEqual((len(self.sent(wire.SET_VALUE)), hold.loss, link in self.links), (1, "", False))
 
     def test_closing_settles_a_grant_after_a_reconnect(self) -> None:
         self.nodes["a"][wire.ACQUIRE] = HANG_UP

@@ -112,7 +112,7 @@ class Locks:
         if attempt.releases is not None:
             attempt.releases.append(release)
         elif not acquire.lost_until_ms or attempt.is_revoked or release.is_unused:
-            self._start_release(attempt, release.is_unused, acquire.previous).append(release)
+            self._start_release(attempt, release.is_unused).append(release)
         else:  # A release would waive the lock-delay, and tell the next holder that the work is complete.
             self.lost_until_ms = max(self.lost_until_ms, acquire.lost_until_ms)
             self._forget(attempt)
@@ -215,14 +215,10 @@ class Locks:
                 break
         return NEVER
 
-    def _start_release(self, attempt: _Attempt, is_unused: bool, previous: int) -> list[Release]:
-        # A cluster at feature level 1 accepts only the name and the token. The other fields are safe where they are set
-        # below, because revocations, `at_least` and `previous` exist only at higher levels.
-        request = pb.ReleaseRequest(name=attempt.spec.claims[0][0], token=attempt.token)
+    def _start_release(self, attempt: _Attempt, is_unused: bool) -> list[Release]:
+        request = pb.ReleaseRequest(name=attempt.spec.claims[0][0], token=attempt.token, is_unused=is_unused)
         if attempt.is_revoked:
             request.acquire_id = attempt.id
-        if is_unused and (attempt.spec.at_least_ms or previous):
-            request.is_unused = True
         self._urgent.append((wire.RELEASE, request, attempt))
         attempt.releases = []
         return attempt.releases
@@ -320,7 +316,7 @@ class Locks:
             acquire.lease = self.lease
             self._outputs.complete(acquire)
             return
-        self._start_release(attempt, True, grant.previous)
+        self._start_release(attempt, True)
         if acquire:  # The hold ended before the application saw it, so the request keeps waiting.
             attempt.acquire = None
             del self._attempt_of[acquire]

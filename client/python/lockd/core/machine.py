@@ -57,7 +57,6 @@ class Machine:
         self._warned_at = -NEVER
         self._has_fallen_back = False  # The last denial was answered with other credentials.
         self._has_dropped_spares = False  # after a denial, because their credentials may have been outdated
-        self._may_give_back = False  # A hello has shown feature level 6. A restarted relay may show less.
 
     @property
     def cluster_id(self) -> int:
@@ -162,9 +161,6 @@ class Machine:
             wake_at = min(wake_at, self._calls_paused_until)
         while self._unsent_calls and now >= self._calls_paused_until and self._link and self._link.has_room():
             call = self._unsent_calls.popitem(last=False)[0]
-            if call.opcode == wire.ABANDON and not self._may_give_back:
-                self._calls.discard(call)
-                continue
             self._link.send(call.opcode, call.request.SerializeToString(), now, self._on_call_reply, call,
                             call.opcode == wire.WATCH)
         if self._drains:
@@ -315,7 +311,6 @@ class Machine:
                 if isinstance(pending.context, Call) and not pending.context.is_done:
                     self._unsent_calls[pending.context] = None
         self._link = link
-        self._may_give_back |= bool(link and link.hello.feature_level >= 6)
         for session in self._sessions:
             session.on_disconnected()
 
@@ -435,8 +430,6 @@ class Machine:
         elif isinstance(message, pb.NotLeader):
             self._drop_link(link, "the node is no longer the leader", now, message.leader, may_keep=True)
         elif isinstance(message, pb.Reason):
-            if message.code == pb.ERROR_CODE_PROTOCOL:
-                self._reject_new_opcodes(link, message, now)
             self.disconnected(link.id, wire.text(message.message), now)
         elif isinstance(message, (pb.AcquireOutcome, pb.HoldMarked, pb.SessionEnded)):
             for session in self._sessions:
@@ -455,21 +448,7 @@ class Machine:
             by_operator = message.reason == pb.SESSION_END_REASON_REVOKED
             session.end("an operator ended the session" if by_operator else "the cluster ended the session")
 
-    @staticmethod
-    def _reject_new_opcodes(link: Link, reason: Any, now: float) -> None:
-        """Fails the pending SetValue and Watch requests after the node has reported a protocol error.
-
-        An old node closes the connection when it gets one of these requests. If the client repeated them, each new
-        connection would be closed too, and the session could not be renewed.
-        """
-        error = pb.Error(code=pb.ERROR_CODE_INVALID_ARGUMENT, message=b"the node is too old (%s)" % reason.message)
-        for pending in list(link.pending.values()):
-            if pending.opcode in (wire.SET_VALUE, wire.WATCH):
-                pending.handler(pending.context, error, now)
-
     def _on_call_reply(self, call: Call, reply: Any, now: float) -> None:
-        if call.is_optional and isinstance(reply, pb.Error) and reply.code == pb.ERROR_CODE_INVALID_ARGUMENT:
-            reply = None
         is_exhausted = isinstance(reply, pb.Error) and reply.code == pb.ERROR_CODE_RESOURCE_EXHAUSTED
         if is_exhausted and (reply.limit_name == b"quota.requests_per_s" or call.opcode == wire.ABANDON):
             call.throttle = wire.text(reply.message)

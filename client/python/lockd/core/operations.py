@@ -131,9 +131,8 @@ class Call(Operation):
     cluster_id = 0  # of the reply
     throttle = ""  # the node's message, if the call had to wait for the quota of requests
 
-    def __init__(self, opcode: int, request: Any, subject: str, is_optional: bool = False) -> None:
+    def __init__(self, opcode: int, request: Any, subject: str) -> None:
         self.opcode, self.request = opcode, request
-        self.is_optional = is_optional  # If an older node refuses the request, the reply is None and the call does not fail.
         self.subject = subject  # the start of an error message
 
 

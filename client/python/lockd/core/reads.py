@@ -14,8 +14,8 @@ T = TypeVar("T")
 Read = Generator[Call, None, T]
 
 
-def _call(opcode: int, request: Any, subject: str, is_optional: bool = False) -> Read[Any]:
-    call = Call(opcode, request, subject, is_optional)
+def _call(opcode: int, request: Any, subject: str) -> Read[Any]:
+    call = Call(opcode, request, subject)
     yield call
     return call.reply
 
@@ -25,14 +25,11 @@ def _get(name: bytes) -> Read[Any]:
 
 
 def _pages(prefix: bytes, each_hold: bool = False, whole_name: bool = False) -> Read[list[Any]]:
-    """Returns all pages of a list, or no page if the node is too old for `each_hold`."""
     pages: list[Any] = []
     while not pages or pages[-1].next_cursor:
         request = pb.ListLocksRequest(prefix=prefix, cursor=pages[-1].next_cursor if pages else 0, count_max=1000,
                                       each_hold=each_hold, whole_name=whole_name)
-        page = yield from _call(wire.LIST, request, f"the locks with prefix '{wire.text(prefix)}' were not listed", each_hold)
-        if page is None:
-            return []
+        page = yield from _call(wire.LIST, request, f"the locks with prefix '{wire.text(prefix)}' were not listed")
         if pages and page.stamp.term != pages[0].stamp.term:
             pages.clear()  # A cursor is valid only at the leader that returned it.
         else:
@@ -89,7 +86,8 @@ class WatchCursor:
             holders[name], state_index[name] = list(_holders(reply.lock)), reply.stamp.applied_index
             if reply.lock.hold_count > len(reply.lock.holds):
                 truncated.add(name)
-        if truncated and (pages := (yield from _pages(self._name or self._prefix, each_hold=True, whole_name=bool(self._name)))):
+        if truncated:
+            pages = yield from _pages(self._name or self._prefix, each_hold=True, whole_name=bool(self._name))
             for name in truncated:
                 holders[name], state_index[name] = [], pages[0].stamp.applied_index
             listed = [record for page in pages for record in page.locks if record.lock_id in truncated]

@@ -127,7 +127,7 @@ class Session:
     def _attach_or_close(self, link: Link, now: float) -> float:
         opcode = wire.CLOSE if self.is_attached else wire.ATTACH if self.id else wire.OPEN
         if opcode == wire.CLOSE and not self._hold_clock.has_passed(self.locks.lost_until_ms):
-            if self.locks.lost_until_ms != NEVER or link.hello.feature_level < 6:
+            if self.locks.lost_until_ms != NEVER:
                 self.has_ended = True  # It is left to expire.
                 return now
             opcode = wire.ABANDON

@@ -16,7 +16,7 @@ class SparePlan:
         self.budget = 0
         self._book, self._links, self._random = book, links, random
         self._used_node = 0
-        self._is_supported = True  # If the node in use does not count spares apart, the others are probably as old.
+        self._is_supported = True  # If the node in use does not count spares apart, the others probably do not either.
 
     def begin(self, used: Link, now: float) -> None:
         self._used_node, self._is_supported = used.node, used.offers(wire.FEATURE_SPARE)
