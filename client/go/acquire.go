@@ -193,9 +193,7 @@ func newCancel(a *acquire) *mutation {
 
 func (s *session) release(a *acquire) {
 	m := &mutation{op: opRelease, acquire: a}
-	// A cluster at feature level 1 accepts only the name and the token, and never needs more.
-	request := &pb.ReleaseRequest{Mutation: &m.head, Name: a.request.GetName(), Token: a.grant.GetToken(),
-		IsUnused: a.isUnused && (a.grant.GetPrevious() != 0 || a.request.GetAtLeastMs() != 0)}
+	request := &pb.ReleaseRequest{Mutation: &m.head, Name: a.request.GetName(), Token: a.grant.GetToken(), IsUnused: a.isUnused}
 	if a.isRevoked {
 		request.AcquireId = a.id
 	}

@@ -89,7 +89,7 @@ func New(config Config) (*Client, error) {
 // Close fails all waiting requests with ErrClosed, and cancels the contexts of all locks. It does
 // not release those locks, because their code may still run. Instead it waits, for at most
 // Config.Timeout, until their holders have called Unlock and the cluster has confirmed it. These locks
-// end together as expired, so their lock-delay applies. Below feature level 6, that takes the TTL.
+// end together as expired, so their lock-delay applies.
 //
 // If the wait times out, the remaining locks expire after the TTL, and Close returns an error. Further
 // calls return the same result.
@@ -174,7 +174,7 @@ func (c *Client) stopIfDone() bool {
 		} else if c.isClosing && len(s.acquires) > 0 {
 			c.closed.err = fail(ErrUnavailable, "%d locks or requests may remain for the TTL of %v: %s",
 				len(s.acquires), c.config.TTL, c.describeOutage())
-		} else if s.lostUntilMs == neverMs && c.lost.isSupported {
+		} else if s.lostUntilMs == neverMs {
 			c.closed.err = fail(ErrUnavailable, "lost locks may remain for the TTL of %v: %s", c.config.TTL, c.describeOutage())
 		}
 		s.end("the client was closed")
@@ -319,7 +319,6 @@ func (c *Client) setLink(l *link) {
 	}
 	if l != nil {
 		l.pending, l.heardAt = map[uint32]request{}, time.Now()
-		c.lost.isSupported = c.lost.isSupported || l.hello.FeatureLevel >= 6
 	}
 }
 

@@ -242,14 +242,6 @@ func TestOnlyAnExclusiveHolderLeads(t *testing.T) {
 	}
 }
 
-func TestNestedLocksWorkAtFeatureLevel1(t *testing.T) {
-	t.Parallel()
-	client := newCluster(t, 1, "--feature-level-max=1").client()
-	outer := hold(t, client, "outer").Context()
-	expect(t, receive(t, start(outer, client, "inner")))
-	expect(t, errorOf(client.Lock(outer, "inner", Shared)), ErrInvalid)
-}
-
 // The cluster counts an outcome as a waiter until a request that it executes acknowledges it.
 func TestRefusedRequestsLeaveNoOutcomesBehind(t *testing.T) {
 	t.Parallel()

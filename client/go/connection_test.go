@@ -169,12 +169,12 @@ func TestMoveToTheLeaderRepeatsOnlyUnansweredRequests(t *testing.T) {
 	}
 }
 
-func TestOldFollowerIsNoRelay(t *testing.T) {
+func TestFollowerWithoutTheFeatureIsNoRelay(t *testing.T) {
 	t.Parallel()
 	leader := newFakeNode(t, replies[*pb.ClientHello](silence))
-	old := newFakeNode(t, follower(leader.address(), 0))
-	expect(t, hold(t, old.client, "a").Unlock())
-	if opens := received[*pb.OpenSessionRequest](t, old, 0); len(opens) > 0 {
+	node := newFakeNode(t, follower(leader.address(), 0))
+	expect(t, hold(t, node.client, "a").Unlock())
+	if opens := received[*pb.OpenSessionRequest](t, node, 0); len(opens) > 0 {
 		t.Error("the follower got", opens)
 	}
 }

@@ -99,7 +99,7 @@ func (e *Election) watch(ctx context.Context, index uint64) error {
 
 // leaderOf skips delays and reservations. A revoked leader counts, because it may still be working.
 func leaderOf(record *pb.LockRecord) Leader {
-	for _, hold := range holdsOf(record) {
+	for _, hold := range record.GetHolds() {
 		if modeOf(hold) == Exclusive && hold.Token != 0 && !hold.IsClosed && !hold.IsRestored {
 			return Leader{string(hold.Value), string(hold.OwnerId), hold.Token}
 		}

@@ -100,10 +100,6 @@ func (c *Client) lock(ctx, limited context.Context, name string, options []Optio
 			lock.inheritLoss()
 			return lock, nil
 		}
-		if len(request.WaitedForBy) > 0 && errors.Is(err, ErrInvalid) {
-			listed = nil // A cluster at feature level 1 refuses deadlock detection.
-			continue
-		}
 		if err != errRetry {
 			return nil, err
 		}

@@ -128,7 +128,7 @@ func (s *session) dropLost(a *acquire) {
 		s.leave(a, neverMs)
 		return
 	}
-	isNeeded := s.unsent.Len() > 0 || !s.window.isSettled() || !s.client.lost.isSupported
+	isNeeded := s.unsent.Len() > 0 || !s.window.isSettled()
 	for _, other := range s.acquires {
 		if isNeeded || other.stage < stageHeld || other.err == nil {
 			return

@@ -50,7 +50,7 @@ func TestKeepAlivesDoNotRenewTheGracePeriod(t *testing.T) {
 func TestALockThatIsLostWithItsOuterLockIsGivenBackUnlessItsSessionIsNeeded(t *testing.T) {
 	t.Parallel()
 	for _, isNeeded := range []bool{false, true} {
-		first, second := newFakeNode(t, usual), newFakeNode(t, atLevelSix())
+		first, second := newFakeNode(t, usual), newFakeNode(t, usual)
 		inner, err := second.client.Lock(hold(t, first.client, "outer").Context(), "inner")
 		expect(t, err)
 		if isNeeded {
@@ -69,7 +69,7 @@ func TestALockThatIsLostWithItsOuterLockIsGivenBackUnlessItsSessionIsNeeded(t *t
 
 func TestALockThatIsLostWithARevokedOuterLockIsGivenBack(t *testing.T) {
 	t.Parallel()
-	node := newFakeNode(t, atLevelSix())
+	node := newFakeNode(t, usual)
 	outer := hold(t, node.client, "outer")
 	inner, err := node.client.Lock(outer.Context(), "inner")
 	expect(t, err)
@@ -84,7 +84,7 @@ func TestALockThatIsLostWithARevokedOuterLockIsGivenBack(t *testing.T) {
 // The program may exit next, so these calls wait for their replies. Here those never come.
 func TestAWithdrawalAndAGiveBackAreAwaited(t *testing.T) {
 	t.Parallel()
-	node := newFakeNode(t, atLevelSix().and(always[*pb.CancelRequest](silence)).and(always[*pb.AbandonSessionRequest](silence)))
+	node := newFakeNode(t, always[*pb.CancelRequest](silence).and(always[*pb.AbandonSessionRequest](silence)))
 	expectWait := func(what string, call func()) {
 		started := time.Now()
 		if call(); time.Since(started) < cancelWaitMax {

@@ -14,7 +14,6 @@ type lostSessions struct {
 	requests    map[*pb.AbandonSessionRequest]*link // with the link that owes the reply, or nil
 	answered    chan struct{}                       // is notified after each reply
 	pausedUntil time.Time
-	isSupported bool // A hello has shown feature level 6. A restarted relay may show less.
 }
 
 // giveBackIfLost gives the session back if its deadline has passed, and no code runs under its locks.
@@ -41,9 +40,6 @@ func (lost *lostSessions) isPending(request *pb.AbandonSessionRequest) bool {
 }
 
 func (lost *lostSessions) flush(l *link) {
-	if !lost.isSupported {
-		lost.requests = nil
-	}
 	for request, sentOn := range lost.requests {
 		if sentOn != l && time.Now().After(lost.pausedUntil) {
 			lost.send(l, request)

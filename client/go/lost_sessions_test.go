@@ -8,12 +8,6 @@ import (
 	"lockd/internal/pb"
 )
 
-func atLevelSix() script {
-	_, hello := usualExchange(opHello)
-	hello.(*pb.ServerHello).FeatureLevel = 6
-	return always[*pb.ClientHello](hello)
-}
-
 // expectGivenBack takes a lock first, so that the node has received all earlier requests.
 func expectGivenBack(t *testing.T, node *fakeNode, count int) {
 	t.Helper()
@@ -25,8 +19,8 @@ func expectGivenBack(t *testing.T, node *fakeNode, count int) {
 
 func TestLostSessionIsGivenBackAfterItsLastUnlock(t *testing.T) {
 	t.Parallel()
-	node := newFakeNode(t, atLevelSix().and(replies[*pb.AbandonSessionRequest](hangUp,
-		refusal(pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED), refusal(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT))))
+	node := newFakeNode(t, replies[*pb.AbandonSessionRequest](hangUp,
+		refusal(pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED), refusal(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT)))
 	first, last := hold(t, node.client, "a"), hold(t, node.client, "b")
 	node.suspend(node.client.config.TTL)
 	expect(t, first.Unlock(), ErrLost)
@@ -37,16 +31,10 @@ func TestLostSessionIsGivenBackAfterItsLastUnlock(t *testing.T) {
 	expectGivenBack(t, node, 3)
 }
 
-func TestNothingIsGivenBackToAnOldNodeOrBeforeTheDeadline(t *testing.T) {
+func TestNothingIsGivenBackBeforeTheDeadline(t *testing.T) {
 	t.Parallel()
-	old := newFakeNode(t, usual)
-	lock := hold(t, old.client, "a")
-	old.suspend(old.client.config.TTL)
-	expect(t, lock.Unlock(), ErrLost)
-	expectGivenBack(t, old, 0)
-
-	node := newFakeNode(t, atLevelSix())
-	lock = hold(t, node.client, "a")
+	node := newFakeNode(t, usual)
+	lock := hold(t, node.client, "a")
 	node.setScript(replies[*pb.KeepAliveRequest](refusal(pb.ErrorCode_ERROR_CODE_WRONG_SECRET)))
 	node.suspend(10 * time.Second)
 	receive(t, lock.Context().Done())
@@ -57,9 +45,9 @@ func TestNothingIsGivenBackToAnOldNodeOrBeforeTheDeadline(t *testing.T) {
 
 func TestGrantMissedInAnOutageIsUnusedDespiteAnEarlierHold(t *testing.T) {
 	t.Parallel()
-	node := newFakeNode(t, atLevelSix())
+	node := newFakeNode(t, usual)
 	expect(t, hold(t, node.client, "earlier").Unlock())
-	node.setScript(atLevelSix().and(always[*pb.AcquireRequest](hangUp)).and(always[*pb.AttachSessionRequest](hangUp)))
+	node.setScript(always[*pb.AcquireRequest](hangUp).and(always[*pb.AttachSessionRequest](hangUp)))
 	ctx, cancel := context.WithCancel(background)
 	defer cancel()
 	result := make(chan error, 1)
@@ -68,7 +56,7 @@ func TestGrantMissedInAnOutageIsUnusedDespiteAnEarlierHold(t *testing.T) {
 	node.suspend(node.client.config.TTL)
 	cancel()
 	expect(t, receive(t, result), context.Canceled)
-	node.setScript(atLevelSix()) // The repeated acquire gets the grant of its first copy.
+	node.setScript(usual) // The repeated acquire gets the grant of its first copy.
 	if release := received[*pb.ReleaseRequest](t, node, 2)[1]; string(release.Name) != "a" || !release.IsUnused {
 		t.Error(release)
 	}
@@ -77,7 +65,7 @@ func TestGrantMissedInAnOutageIsUnusedDespiteAnEarlierHold(t *testing.T) {
 
 func TestCloseDoesNotWaitForALostSession(t *testing.T) {
 	t.Parallel()
-	node := newFakeNode(t, atLevelSix().and(always[*pb.AbandonSessionRequest](silence)))
+	node := newFakeNode(t, always[*pb.AbandonSessionRequest](silence))
 	node.client.config.Timeout = time.Hour
 	kept := hold(t, node.client, "a")
 	node.suspend(node.client.config.TTL)

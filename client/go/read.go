@@ -50,16 +50,9 @@ func (c *Client) readLock(ctx context.Context, name string) (*pb.LockRecord, uin
 	return reply.GetLock(), reply.GetStamp().GetAppliedIndex(), err
 }
 
-func holdsOf(record *pb.LockRecord) []*pb.HoldRecord {
-	if len(record.GetHolds()) == 0 && record.GetToken() != 0 { // Nodes before 0.2.0 list no holds.
-		return []*pb.HoldRecord{{OwnerId: record.OwnerId, Token: record.Token, Mode: pb.LockMode_LOCK_MODE_EXCLUSIVE}}
-	}
-	return record.GetHolds()
-}
-
 func newLockInfo(record *pb.LockRecord) LockInfo {
 	info := LockInfo{Waiters: int(record.GetWaiters())}
-	for _, hold := range holdsOf(record) {
+	for _, hold := range record.GetHolds() {
 		if hold.IsClosed || hold.IsRevoked {
 			info.Delayed = true
 		} else if hold.Token != 0 { // Otherwise it is a reservation.

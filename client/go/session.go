@@ -123,7 +123,7 @@ func (s *session) retire() bool {
 		switch {
 		case s.lostUntilMs <= s.lease.clusterTimeMs:
 			s.send(c.link, opClose, &pb.CloseSessionRequest{SessionId: s.id})
-		case s.lostUntilMs == neverMs && c.lost.isSupported:
+		case s.lostUntilMs == neverMs:
 			s.send(c.link, opAbandon, &pb.AbandonSessionRequest{SessionId: s.id, Nonce: s.nonce[:], IsLost: true})
 		default: // It is left to expire.
 			return true

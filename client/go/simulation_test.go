@@ -89,7 +89,7 @@ func (s *simulation) elect(leader, hosts string) {
 	}
 }
 
-// offerOnly turns the nodes into older ones.
+// offerOnly limits the features in the hellos of all nodes.
 func (s *simulation) offerOnly(features uint64) {
 	for _, node := range s.nodes {
 		if hello, ok := node.reply.(*pb.ServerHello); ok {

@@ -14,7 +14,7 @@ type sparePlan struct {
 	random      *rand.Rand
 	budget      int
 	usedNode    uint64
-	isSupported bool // If the node in use does not count spares apart, the others are probably as old.
+	isSupported bool // If the node in use does not count spares apart, the others probably do not either.
 }
 
 func (s *sparePlan) begin(used *link, now time.Duration) {
