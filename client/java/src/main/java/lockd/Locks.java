@@ -140,12 +140,10 @@ final class Locks {
       leave(attempt, now);
       return;
     }
-    // The flag passes `previous` on to the next holder, and waives at-least. Feature level 1 knows none of them.
-    boolean needsFlag = isUnused && (hold.grant.previous() != Hold.Previous.RELEASED || hold.request.atLeastMs > 0);
     awaitedSince.put(hold.released, now);
     urgent.add(new Mutation(Frame.RELEASE, now,
         head -> attempt.revokedId != 0 ? Requests.confirmRevocation(head, attempt.revokedId)
-            : Requests.release(head, hold.firstName(), hold.grant.token(), needsFlag),
+            : Requests.release(head, hold.firstName(), hold.grant.token(), isUnused),
         (reply, time) -> {
           if (isFatal(reply)) return;
           if (!((Reply.Released) reply).wasHeld() && !hold.isOverdue(time)) OpenHolds.lose(List.of(hold), UNLOCKED);
@@ -285,7 +283,7 @@ final class Locks {
     window.send(link, new Mutation(Frame.ACQUIRE, sentAt, head -> Requests.acquire(head, waiter.request, waitMs, keeps),
         (reply, now) -> {
           if (reply instanceof Reply.Failure failure) {
-            onRefused(attempt, failure, !keeps.isEmpty());
+            onRefused(attempt, failure);
           } else {
             onResult(attempt, (Reply.Outcome) reply, now);
           }
@@ -320,19 +318,13 @@ final class Locks {
     }
   }
 
-  private void onRefused(Attempt attempt, Reply.Failure failure, boolean listedHolds) {
+  private void onRefused(Attempt attempt, Reply.Failure failure) {
     if (!failure.isRefusal()) {
       isFatal(failure);
       return;
     }
     Waiter waiter = forget(attempt);
-    if (waiter == null) return;
-    if (listedHolds && failure.code() == Reply.Failure.INVALID_ARGUMENT) { // Feature level 1 has no deadlock detection.
-      waiter.keeps = List.of();
-      add(waiter);
-    } else {
-      waiter.fail(failure.reason(), failure.message());
-    }
+    if (waiter != null) waiter.fail(failure.reason(), failure.message());
   }
 
   private void onResult(Attempt attempt, Reply.Outcome outcome, long now) {

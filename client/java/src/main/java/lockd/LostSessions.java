@@ -7,7 +7,6 @@ import java.util.Map;
 final class LostSessions {
   private final Map<byte[], Link> requests = new IdentityHashMap<>(); // with the link that owes the reply, or null
   private long pausedUntil = -Clock.NEVER;
-  private boolean isSupported; // A hello has shown feature level 6. A restarted relay may show less.
 
   /** The session's lease must be over, and all of its holds closed. */
   void add(byte[] request) {
@@ -24,9 +23,7 @@ final class LostSessions {
 
   /** Sends the requests that are due. */
   void send(Link link, long now) {
-    isSupported |= link.hello.featureLevel() >= 6;
     if (isEmpty() || now < pausedUntil) return;
-    if (!isSupported) clear();
     requests.replaceAll((request, sentOn) -> {
       if (sentOn != link) link.send(Frame.ABANDON, request, now, (reply, time) -> onReply(request, reply, time));
       return link;

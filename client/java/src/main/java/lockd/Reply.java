@@ -184,15 +184,10 @@ sealed interface Reply {
   }
 
   private static State state(Fields lock, long index) throws IOException {
-    List<Fields> holds = lock.messages(Pb.LockRecord.HOLDS);
     List<LockInfo.Holder> holders = new ArrayList<>();
-    if (holds.isEmpty() && lock.number(Pb.LockRecord.TOKEN) != 0) { // Nodes before 0.2.0 list no holds.
-      holders.add(new LockInfo.Holder("", lock.text(Pb.LockRecord.OWNER_ID), lock.id(Pb.LockRecord.TOKEN),
-          LockInfo.Mode.EXCLUSIVE, 0));
-    }
-    List<LockInfo.Holder> withRevoked = new ArrayList<>(holders);
+    List<LockInfo.Holder> withRevoked = new ArrayList<>();
     boolean isDelayed = false;
-    for (Fields hold : holds) {
+    for (Fields hold : lock.messages(Pb.LockRecord.HOLDS)) {
       boolean isClosed = hold.number(Pb.HoldRecord.IS_CLOSED) != 0 || hold.number(Pb.HoldRecord.IS_RESTORED) != 0;
       boolean isRevoked = hold.number(Pb.HoldRecord.IS_REVOKED) != 0;
       isDelayed |= isClosed || isRevoked;

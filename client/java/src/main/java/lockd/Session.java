@@ -127,7 +127,7 @@ final class Session {
     isChanging = true;
     if (isAttached && locks.lease.hasPassed(locks.lostUntilMs)) {
       send(link, Frame.CLOSE, Requests.close(id()), now);
-    } else if (isAttached && locks.mustGiveBack() && link.hello.featureLevel() >= 6) {
+    } else if (isAttached && locks.mustGiveBack()) {
       send(link, Frame.ABANDON, Requests.giveBack(id(), nonce), now);
     } else if (isAttached) {
       finish(); // It is left to expire.

@@ -16,7 +16,7 @@ final class SparePlan {
   private final List<Link> links;
   private final Random random;
   private long usedNode;
-  private boolean isSupported = true; // If the node in use does not count spares apart, the others are probably as old.
+  private boolean isSupported = true; // If the node in use does not count spares apart, the others probably do not either.
 
   /** {@code links} is a live view of the pool. */
   SparePlan(AddressBook book, List<Link> links, Random random) {

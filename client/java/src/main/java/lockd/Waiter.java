@@ -12,7 +12,7 @@ final class Waiter {
   /** Completed under the engine's monitor, so the application's code must not be attached to it directly. */
   final CompletableFuture<HoldState> result = new CompletableFuture<>();
   /** The holds that the caller keeps while it waits, for the cluster's deadlock detection. */
-  List<HoldState> keeps;
+  final List<HoldState> keeps;
   /** A cancellation whose reply must arrive before this request is sent, or null. */
   Window.Mutation follows;
   boolean wasQueued;

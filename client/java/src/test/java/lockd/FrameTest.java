@@ -63,8 +63,8 @@ public class FrameTest {
     REPLIES.put("ReleaseReply 10", new Reply.Released(true));
     REPLIES.put("CancelReply 11", new Reply.Done());
     REPLIES.put("HoldMarked 0", new Reply.Marked(17, List.of(9L)));
-    REPLIES.put("GetLockReply 12", held("", 101, LockInfo.Mode.EXCLUSIVE, 2));
-    REPLIES.put("GetLockReply 24", held("10.0.0.8:80", 102, LockInfo.Mode.SHARED, 1));
+    LockInfo.Holder reader = new LockInfo.Holder("10.0.0.8:80", "host-a/4711", 102, LockInfo.Mode.SHARED, 0);
+    REPLIES.put("GetLockReply 24", new Reply.State(new LockInfo(List.of(reader), 1, false), Optional.empty(), 1042));
   }
 
   @Test
@@ -166,13 +166,6 @@ public class FrameTest {
   private static Reply.Outcome granted(long sessionId, long acquireId, long token, long time) {
     return new Reply.Outcome(sessionId, acquireId, Result.GRANTED,
         new Reply.Grant(token, token, Hold.Previous.RELEASED, time), "");
-  }
-
-  private static Reply held(String value, long token, LockInfo.Mode mode, long waiters) {
-    Optional<Election.Leader> leader =
-        mode == LockInfo.Mode.EXCLUSIVE ? Optional.of(new Election.Leader(value, "host-a/4711", token)) : Optional.empty();
-    return new Reply.State(
-        new LockInfo(List.of(new LockInfo.Holder(value, "host-a/4711", token, mode, 0)), waiters, false), leader, 1042);
   }
 
   private static byte[] head(long sequence) {

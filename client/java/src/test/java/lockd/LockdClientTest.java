@@ -311,16 +311,6 @@ public class LockdClientTest {
   }
 
   @Test
-  public void nestedExclusiveLocksWorkAtFeatureLevelOne() throws Exception {
-    node.start("--feature-level-max=1");
-    try (Hold outer = client.acquire("a"); Hold inner = client.acquire("b")) {
-      assertTrue(inner.token() > outer.token());
-      assertFails(Reason.DEADLOCK, () -> client.acquire("a"));
-      assertFails(Reason.REFUSED, () -> client.acquire(shared("c")));
-    }
-  }
-
-  @Test
   public void releasesGetPastAcquiresThatTheLeaderKeepsRejecting() throws Exception {
     node.start();
     List<CompletableFuture<Hold>> holds = IntStream.range(0, 520).mapToObj(i -> client.acquireAsync(exclusive("n" + i)))
