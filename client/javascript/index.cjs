@@ -650,18 +650,15 @@ function persist(cluster, total, operation) {
   });
   return result;
 }
-function giveBack(cluster, request, { lease, previous }, use) {
-  const total = Math.max(cluster.ttl_ms, OUTAGE_MS);
-  const release = (flag = {}) => persist(cluster, total, (nodes, limit) => call(nodes, "leases/release", { lease, ...flag }, limit));
-  if (use === "lost") return release({ lost: true });
-  if (!use || !request.at_least_ms && previous === "released") return release();
-  return release({ unused: true }).catch((error) => error?.code === "invalid" ? release() : Promise.reject(error));
+function giveBack(cluster, { lease }, use) {
+  const flag = use ? { [use]: true } : {};
+  return persist(cluster, Math.max(cluster.ttl_ms, OUTAGE_MS), (nodes, limit) => call(nodes, "leases/release", { lease, ...flag }, limit));
 }
 async function findLiveNode(cluster, limit) {
   return !await meetsOutage(call(cluster, PROBE_PATH, void 0, limit));
 }
 async function undo(cluster, body, grant) {
-  if (grant) return giveBack(cluster, body, grant, "unused");
+  if (grant) return giveBack(cluster, grant, "unused");
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
   const total = hasDelay ? cluster.ttl_ms : Number(body.confirm_within_ms || cluster.ttl_ms);
   const expiresSoon = !hasDelay && total <= CONFIRM_MS;
@@ -669,14 +666,13 @@ async function undo(cluster, body, grant) {
   if (!expiresSoon && cluster.endpoints.length > 1) await findLiveNode(cluster, 0.75 * UNDO_MS);
   await persist(cluster, total, async (nodes, limit) => {
     const found = await call(nodes, "leases", { ...body, wait_ms: hasDelay ? 1 : 0, poll_ms: void 0 }, limit);
-    await giveBack(nodes, body, found, "unused").catch(() => {
+    await giveBack(nodes, found, "unused").catch(() => {
     });
   });
 }
 
 // core/acquire.mjs
 var USABLE = 0.9;
-var OPTIONAL = ["confirm_within_ms", "poll_ms"];
 var usableTime = (ttlMs) => USABLE * ttlMs;
 var confirmWindow = (cluster) => Math.min(cluster.ttl_ms, CONFIRM_MS);
 async function awaitGrant(cluster, body, limit, cancel) {
@@ -693,9 +689,9 @@ async function awaitGrant(cluster, body, limit, cancel) {
         await pause(confirmWindow(cluster) / 10, { signal: cancel });
         continue;
       }
-      const refused = error?.code === "invalid" && OPTIONAL.find((key) => key in body && error.message.includes(key));
-      if (!refused) throw error;
-      delete body[refused];
+      const isTooShort = error?.code === "invalid" && "confirm_within_ms" in body && error.message.includes("confirm_within_ms");
+      if (!isTooShort) throw error;
+      delete body.confirm_within_ms;
     }
   }
 }
@@ -865,14 +861,14 @@ var Lease = class {
     const { ttl_ms } = this.#grant;
     const untilEnd = ttl_ms - usableTime(ttl_ms) + Number(this.#request.max_hold_ms) / 50 + CONFIRM_MS;
     await pause(Math.min(untilEnd, this.#cluster.ttl_ms), { ref: false });
-    await giveBack(this.#cluster, this.#request, this.#grant, "lost");
+    await giveBack(this.#cluster, this.#grant, "lost");
   }
   /** @type {(use: Use) => Promise<any>} Returns the error, if any. After the timeout, the release continues in the background. */
   #giveBackWithinTimeout(use) {
     const cluster = this.#cluster;
     return new Promise((resolve2) => {
       const timer = setTimeout(() => resolve2(outage(cluster.problem)), Math.min(cluster.timeout_ms ?? Infinity, RELEASE_MS));
-      giveBack(cluster, this.#request, this.#grant, use).then(() => resolve2(void 0), resolve2).finally(() => clearTimeout(timer));
+      giveBack(cluster, this.#grant, use).then(() => resolve2(void 0), resolve2).finally(() => clearTimeout(timer));
     });
   }
 };
@@ -1165,7 +1161,7 @@ async function touch(client, name, options) {
 async function isDue(client, marker, signal, mayWait) {
   for (; ; ) {
     try {
-      return await touch(client, marker, { mode: "shared", atLeastMs: 0, maxHoldMs: PROBE_MS2, signal });
+      return await touch(client, marker, { mode: "shared", maxHoldMs: PROBE_MS2, signal });
     } catch (error) {
       if (error?.code !== "unavailable" || !mayWait()) throw error;
     }

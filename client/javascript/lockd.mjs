@@ -21,7 +21,6 @@ import {urlToHttpOptions} from "node:url";
 /** @typedef {GrantJson & {age: () => number, cluster?: string}} Grant */
 
 const USABLE = 0.9; // The part of the TTL that a holder may use, because NTP can slow both clocks by up to a tenth.
-const OPTIONAL = ["confirm_within_ms", "poll_ms"]; // An older cluster refuses these by name.
 
 /** @type {(ttlMs: number) => number} */
 const usableTime = (ttlMs) => USABLE * ttlMs;
@@ -30,7 +29,7 @@ const usableTime = (ttlMs) => USABLE * ttlMs;
 const confirmWindow = (cluster) => Math.min(cluster.ttl_ms, CONFIRM_MS);
 
 /**
- * Repeats a request until it is granted or fails. Removes the optional members that the cluster lacks from `body`.
+ * Repeats a request until it is granted or fails. Removes `confirm_within_ms` from `body` if the cluster refuses it.
  * @type {(cluster: Cluster, body: LockRequest, limit: () => number, cancel?: AbortSignal) => Promise<Grant>}
  */
 async function awaitGrant(cluster, body, limit, cancel) {
@@ -47,9 +46,10 @@ async function awaitGrant(cluster, body, limit, cancel) {
         await pause(confirmWindow(cluster) / 10, {signal: cancel});
         continue;
       }
-      const refused = error?.code === "invalid" && OPTIONAL.find((key) => key in body && error.message.includes(key));
-      if (!refused) throw error;
-      delete body[refused];
+      // That time can be below the cluster's minimum TTL.
+      const isTooShort = error?.code === "invalid" && "confirm_within_ms" in body && error.message.includes("confirm_within_ms");
+      if (!isTooShort) throw error;
+      delete body.confirm_within_ms;
     }
   }
 }
@@ -934,7 +934,7 @@ class Lease {
     const {ttl_ms} = this.#grant;
     const untilEnd = ttl_ms - usableTime(ttl_ms) + Number(this.#request.max_hold_ms) / 50 + CONFIRM_MS;
     await pause(Math.min(untilEnd, this.#cluster.ttl_ms), {ref: false});
-    await giveBack(this.#cluster, this.#request, this.#grant, "lost");
+    await giveBack(this.#cluster, this.#grant, "lost");
   }
 
   /** @type {(use: Use) => Promise<any>} Returns the error, if any. After the timeout, the release continues in the background. */
@@ -942,7 +942,7 @@ class Lease {
     const cluster = this.#cluster;
     return new Promise((resolve) => {
       const timer = setTimeout(() => resolve(outage(cluster.problem)), Math.min(cluster.timeout_ms ?? Infinity, RELEASE_MS));
-      giveBack(cluster, this.#request, this.#grant, use).then(() => resolve(undefined), resolve).finally(() => clearTimeout(timer));
+      giveBack(cluster, this.#grant, use).then(() => resolve(undefined), resolve).finally(() => clearTimeout(timer));
     });
   }
 }
@@ -998,16 +998,12 @@ function persist(cluster, total, operation) {
 
 /**
  * Releases a lease. If it is unused, its `at_least_ms` is waived, and the next holder still learns of an earlier crash.
- * If it is lost, it ends as if it had expired. An older node refuses that, and the lease is then left to expire.
- * @type {(cluster: Cluster, request: LockRequest, grant: Grant, use: Use) => Promise<any>}
+ * If it is lost, it ends as if it had expired.
+ * @type {(cluster: Cluster, grant: Grant, use: Use) => Promise<any>}
  */
-function giveBack(cluster, request, {lease, previous}, use) {
-  const total = Math.max(cluster.ttl_ms, OUTAGE_MS);
-  const release = (flag = {}) => persist(cluster, total, (nodes, limit) => call(nodes, "leases/release", {lease, ...flag}, limit));
-  if (use === "lost") return release({lost: true});
-  if (!use || (!request.at_least_ms && previous === "released")) return release();
-  // An older node refuses the flag.
-  return release({unused: true}).catch((error) => (error?.code === "invalid" ? release() : Promise.reject(error)));
+function giveBack(cluster, {lease}, use) {
+  const flag = use ? {[use]: true} : {};
+  return persist(cluster, Math.max(cluster.ttl_ms, OUTAGE_MS), (nodes, limit) => call(nodes, "leases/release", {lease, ...flag}, limit));
 }
 
 /**
@@ -1023,7 +1019,7 @@ async function findLiveNode(cluster, limit) {
  * @type {(cluster: Cluster, body: LockRequest, grant?: Grant) => Promise<void>}
  */
 async function undo(cluster, body, grant) {
-  if (grant) return giveBack(cluster, body, grant, "unused");
+  if (grant) return giveBack(cluster, grant, "unused");
   // An unconfirmed lease soon expires anyway, but its delay would outlast it. The retry can take the lock
   // itself, so it does not continue for as long as a release.
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
@@ -1034,7 +1030,7 @@ async function undo(cluster, body, grant) {
   await persist(cluster, total, async (nodes, limit) => {
     // A slower attempt may arrive after the release. Unlike a try, a wait is always withdrawn when its connection closes.
     const found = await call(nodes, "leases", {...body, wait_ms: hasDelay ? 1 : 0, poll_ms: undefined}, limit);
-    await giveBack(nodes, body, found, "unused").catch(() => {});
+    await giveBack(nodes, found, "unused").catch(() => {});
   });
 }
 

@@ -71,8 +71,7 @@ async function touch(client, name, options) {
 async function isDue(client, marker, signal, mayWait) {
   for (;;) {
     try {
-      // A node that is too old to write the marker refuses atLeastMs here, before the job runs.
-      return await touch(client, marker, {mode: "shared", atLeastMs: 0, maxHoldMs: PROBE_MS, signal});
+      return await touch(client, marker, {mode: "shared", maxHoldMs: PROBE_MS, signal});
     } catch (/** @type {any} */ error) {
       if (error?.code !== "unavailable" || !mayWait()) throw error;
     }

@@ -13,7 +13,6 @@ import {CONFIRM_MS} from "./schedule.mjs";
 /** @typedef {GrantJson & {age: () => number, cluster?: string}} Grant */
 
 const USABLE = 0.9; // The part of the TTL that a holder may use, because NTP can slow both clocks by up to a tenth.
-const OPTIONAL = ["confirm_within_ms", "poll_ms"]; // An older cluster refuses these by name.
 
 /** @type {(ttlMs: number) => number} */
 export const usableTime = (ttlMs) => USABLE * ttlMs;
@@ -22,7 +21,7 @@ export const usableTime = (ttlMs) => USABLE * ttlMs;
 const confirmWindow = (cluster) => Math.min(cluster.ttl_ms, CONFIRM_MS);
 
 /**
- * Repeats a request until it is granted or fails. Removes the optional members that the cluster lacks from `body`.
+ * Repeats a request until it is granted or fails. Removes `confirm_within_ms` from `body` if the cluster refuses it.
  * @type {(cluster: Cluster, body: LockRequest, limit: () => number, cancel?: AbortSignal) => Promise<Grant>}
  */
 async function awaitGrant(cluster, body, limit, cancel) {
@@ -39,9 +38,10 @@ async function awaitGrant(cluster, body, limit, cancel) {
         await pause(confirmWindow(cluster) / 10, {signal: cancel});
         continue;
       }
-      const refused = error?.code === "invalid" && OPTIONAL.find((key) => key in body && error.message.includes(key));
-      if (!refused) throw error;
-      delete body[refused];
+      // That time can be below the cluster's minimum TTL.
+      const isTooShort = error?.code === "invalid" && "confirm_within_ms" in body && error.message.includes("confirm_within_ms");
+      if (!isTooShort) throw error;
+      delete body.confirm_within_ms;
     }
   }
 }

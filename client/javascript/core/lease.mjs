@@ -148,7 +148,7 @@ class Lease {
     const {ttl_ms} = this.#grant;
     const untilEnd = ttl_ms - usableTime(ttl_ms) + Number(this.#request.max_hold_ms) / 50 + CONFIRM_MS;
     await pause(Math.min(untilEnd, this.#cluster.ttl_ms), {ref: false});
-    await giveBack(this.#cluster, this.#request, this.#grant, "lost");
+    await giveBack(this.#cluster, this.#grant, "lost");
   }
 
   /** @type {(use: Use) => Promise<any>} Returns the error, if any. After the timeout, the release continues in the background. */
@@ -156,7 +156,7 @@ class Lease {
     const cluster = this.#cluster;
     return new Promise((resolve) => {
       const timer = setTimeout(() => resolve(outage(cluster.problem)), Math.min(cluster.timeout_ms ?? Infinity, RELEASE_MS));
-      giveBack(cluster, this.#request, this.#grant, use).then(() => resolve(undefined), resolve).finally(() => clearTimeout(timer));
+      giveBack(cluster, this.#grant, use).then(() => resolve(undefined), resolve).finally(() => clearTimeout(timer));
     });
   }
 }

@@ -56,16 +56,12 @@ function persist(cluster, total, operation) {
 
 /**
  * Releases a lease. If it is unused, its `at_least_ms` is waived, and the next holder still learns of an earlier crash.
- * If it is lost, it ends as if it had expired. An older node refuses that, and the lease is then left to expire.
- * @type {(cluster: Cluster, request: LockRequest, grant: Grant, use: Use) => Promise<any>}
+ * If it is lost, it ends as if it had expired.
+ * @type {(cluster: Cluster, grant: Grant, use: Use) => Promise<any>}
  */
-export function giveBack(cluster, request, {lease, previous}, use) {
-  const total = Math.max(cluster.ttl_ms, OUTAGE_MS);
-  const release = (flag = {}) => persist(cluster, total, (nodes, limit) => call(nodes, "leases/release", {lease, ...flag}, limit));
-  if (use === "lost") return release({lost: true});
-  if (!use || (!request.at_least_ms && previous === "released")) return release();
-  // An older node refuses the flag.
-  return release({unused: true}).catch((error) => (error?.code === "invalid" ? release() : Promise.reject(error)));
+export function giveBack(cluster, {lease}, use) {
+  const flag = use ? {[use]: true} : {};
+  return persist(cluster, Math.max(cluster.ttl_ms, OUTAGE_MS), (nodes, limit) => call(nodes, "leases/release", {lease, ...flag}, limit));
 }
 
 /**
@@ -81,7 +77,7 @@ async function findLiveNode(cluster, limit) {
  * @type {(cluster: Cluster, body: LockRequest, grant?: Grant) => Promise<void>}
  */
 export async function undo(cluster, body, grant) {
-  if (grant) return giveBack(cluster, body, grant, "unused");
+  if (grant) return giveBack(cluster, grant, "unused");
   // An unconfirmed lease soon expires anyway, but its delay would outlast it. The retry can take the lock
   // itself, so it does not continue for as long as a release.
   const hasDelay = body.at_least_ms || body.lock_delay_ms;
@@ -92,6 +88,6 @@ export async function undo(cluster, body, grant) {
   await persist(cluster, total, async (nodes, limit) => {
     // A slower attempt may arrive after the release. Unlike a try, a wait is always withdrawn when its connection closes.
     const found = await call(nodes, "leases", {...body, wait_ms: hasDelay ? 1 : 0, poll_ms: undefined}, limit);
-    await giveBack(nodes, body, found, "unused").catch(() => {});
+    await giveBack(nodes, found, "unused").catch(() => {});
   });
 }

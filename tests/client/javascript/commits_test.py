@@ -17,7 +17,7 @@ class Commits(ApiTest):
         self.leader, follower, _ = self.cluster.roles()
         self.address = self.cluster.apis[follower]
         self.follower = self.caller(self.cluster, follower)
-        self.follower.release(self.follower.hold(name="first"))  # The API learns the feature level.
+        self.follower.release(self.follower.hold(name="first"))  # The follower catches up, and connects to the leader.
 
     def commits(self, operation: Callable[[int], object]) -> float:
         """Returns the cost of the cheapest round, because the leader also appends entries that only move the time."""

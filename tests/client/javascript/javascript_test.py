@@ -51,13 +51,6 @@ class Example(SharedClusterTest):
         """, endpoints=[free_address(self), *self.cluster.apis]))
         self.assertEqual(self.leader.holders(self.name), [])
 
-    def test_the_copy_has_every_export_of_the_last_release(self) -> None:
-        released = Path(__file__).resolve().parents[1] / "compat/4c4222b/lockd.mjs"
-        self.finish(self.start(f"""
-            const current = await import("{(self.cluster.folder / EXAMPLE.name).as_uri()}");
-            assert.deepEqual(Object.keys(await import("{released.as_uri()}")).filter((key) => !(key in current)), []);
-        """))
-
     def test_an_unreachable_cluster_is_reported_with_its_cause(self):
         self.finish(self.start("""
             const error = await withLock(cluster, {name}, assert.fail).catch((error) => error);

@@ -428,8 +428,10 @@ class Package(SharedClusterTest):
             assert.equal(await client.withLock([{name}], () => client.leader(name), {mode: "shared"}), null);
             assert(await client.withLock([{name, mode: "exclusive"}], () => client.leader(name), {of: 3}));""")
 
-    def test_it_omits_the_confirmation_where_the_cluster_lacks_it(self):
-        self.run_program("assert(await client.withLock(name, (lock) => lock.held()));", Cluster(self, 1, "--feature-level-max=3"))
+    def test_it_omits_the_confirmation_if_the_minimum_ttl_is_longer(self) -> None:
+        cluster = Cluster(self, 1)
+        cluster.ask("settings", "set", "session_ttl_ms_min=20000")
+        self.run_program("assert(await client.withLock(name, (lock) => lock.held()));", cluster)
 
     def test_a_maximum_hold_that_is_over_at_once_ends_an_unlimited_wait(self):
         self.run_program('await assert.rejects(client.withLock(name, (lock) => lock.held() && once(lock.signal, "abort"),'
@@ -563,16 +565,6 @@ class Package(SharedClusterTest):
               await assert.rejects(client.elect(name, assert.fail, {signal: end.signal}), {name: "AbortError"});
             }
             assert.equal(await client.withLock(name, (lock) => lock.previous), "max_hold");""")
-
-    def test_a_node_that_refuses_an_unused_release_gets_a_plain_one(self) -> None:
-        self.run_program("""
-            const options = {period: "p", keepMs: 600_000}, {fetch} = globalThis;
-            await client.once(name, () => {}, options);
-            await once((await client.lock(name, {maxHoldMs: 1000})).signal, "abort");
-            globalThis.fetch = async (url, init) => url.endsWith("/release") && "unused" in JSON.parse(init.body)
-              ? new Response('{"error": "invalid", "message": "unknown member unused"}', {status: 400}) : fetch(url, init);
-            assert(!await client.once(name, assert.fail, options));
-            assert.equal(await client.leader(name), null);""")
 
 
 unittest.main()
