@@ -118,8 +118,7 @@ class HttpLease:
         return None if status == 410 else sent + _USABLE * reply["ttl_ms"] / 1000
 
     async def release(self, is_lost: bool) -> None:
-        with contextlib.suppress(*[Refused] * is_lost):  # An older node refuses the member.
-            await self._call("leases/release", self._grant | ({"lost": True} if is_lost else {}))
+        await self._call("leases/release", self._grant | ({"lost": True} if is_lost else {}))
 
     async def _withdraw(self) -> None:
         with contextlib.suppress(Refused):

@@ -290,7 +290,7 @@ class Trial:
         endpoints, lock = self.cluster.addresses(leader), Lock((f"{PREFIX}crowd/{crowd.pid}",))
 
         def room() -> int:
-            spares = max(0, self.cluster.metric(leader, "spare_connections"))  # The limit omits them. Older nodes lack the metric.
+            spares = self.cluster.metric(leader, "spare_connections")  # The limit omits them.
             return self._connections_max - int(self.cluster.metric(leader, "client_connections") - spares)
 
         for _ in range(_FILLINGS_MAX):  # Connections that an earlier fault has left behind may close meanwhile.
