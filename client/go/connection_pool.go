@@ -4,11 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"math/rand"
+	"regexp"
 	"sort"
 	"time"
 
 	"lockd/internal/pb"
 )
+
+var unsupportedVersion = regexp.MustCompile(`^0\.[0-7]\.`)
 
 type poolMode int
 
@@ -44,6 +47,8 @@ type connectionPool struct {
 	sparePatience time.Duration
 	used          *link // the one that was found last, or nil
 	roundTrip     time.Duration
+
+	hasWarnedOfVersion bool
 }
 
 func newConnectionPool(config *Config, random *rand.Rand, outputs poolOutputs) *connectionPool {
@@ -197,6 +202,10 @@ func (p *connectionPool) onMembers(status *pb.StatusReply, now time.Duration) {
 			p.book.leader, p.book.leaderNode = p.book.learn(member, now), member.NodeId
 		}
 	}
+	if !p.hasWarnedOfVersion && unsupportedVersion.Match(status.Version) {
+		p.hasWarnedOfVersion = true
+		p.outputs.warn("node %d runs lockd %s, but this client needs 0.8.0 or later; upgrade the nodes", status.NodeId, status.Version)
+	}
 }
 
 // Spares
@@ -347,6 +356,8 @@ func (p *connectionPool) onFrame(l *link, f frame, now time.Duration) {
 		p.onFailure(l, string(reason.Message), failureTransient, now)
 	case hello.GetMagic() != magic || hello.GetVersion() != 1:
 		p.onFailure(l, "this is not the client port of a lockd node", failurePermanent, now)
+	case hello.FeatureLevel == 0: // Any other level proves nothing, because the node may still be applying its log.
+		p.onFailure(l, "runs a version of lockd before 0.8.0, which this client does not support; upgrade the nodes first", failurePermanent, now)
 	case hello.ClusterId == 0:
 		p.onFailure(l, "the cluster has not formed yet, or the node is not part of it", failureTransient, now)
 	case p.probe.clusterID != 0 && p.probe.clusterID != hello.ClusterId: // The dial began before the cluster id was known.

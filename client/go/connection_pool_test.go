@@ -102,10 +102,24 @@ func TestProxyThatAcceptsADialInVainCostsTwoSeconds(t *testing.T) {
 	})
 }
 
+func TestUnsupportedVersionIsLoggedOnce(t *testing.T) {
+	const warning = "node 3 runs lockd 0.7.0, but this client needs 0.8.0 or later; upgrade the nodes"
+	for version, wanted := range map[string]string{"0.7.0": warning, "0.8.0": "", "0.10.0": "", "10.0.0": ""} {
+		simulate(t, endpoints("a"), func(s *simulation) {
+			for i := 0; i < 2; i++ {
+				s.pool.onMembers(&pb.StatusReply{NodeId: 3, Version: []byte(version)}, s.now)
+			}
+			if strings.Join(s.warnings, "\n") != wanted {
+				s.Error("the warnings for", version, "are", s.warnings)
+			}
+		})
+	}
+}
+
 // Other clusters
 
 func foreignReplies() []proto.Message {
-	return []proto.Message{&pb.Reason{Code: pb.ErrorCode_ERROR_CODE_WRONG_CLUSTER}, &pb.ServerHello{Magic: magic, Version: 1, ClusterId: 6}}
+	return []proto.Message{&pb.Reason{Code: pb.ErrorCode_ERROR_CODE_WRONG_CLUSTER}, &pb.ServerHello{Magic: magic, Version: 1, FeatureLevel: 6, ClusterId: 6}}
 }
 
 func TestEndpointThatComesUpInAnotherClusterIsSkipped(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 func follower(leader string, features uint64) script {
 	return func(request proto.Message) proto.Message {
 		if hello, ok := request.(*pb.ClientHello); ok {
-			return &pb.ServerHello{Magic: magic, Version: 1, ClusterId: 5, NodeId: 2, Features: hello.Features & features,
+			return &pb.ServerHello{Magic: magic, Version: 1, FeatureLevel: 6, ClusterId: 5, NodeId: 2, Features: hello.Features & features,
 				Leader: &pb.LeaderHint{NodeId: 1, ClientAddress: []byte(leader)}}
 		}
 		return nil
@@ -57,7 +57,7 @@ func TestKeptLinkRepeatsRequestsAndIsReplacedAfterADenial(t *testing.T) {
 			switch request := request.(type) {
 			case *pb.ClientHello:
 				isPolled = request.Magic == 0
-				return &pb.ServerHello{Magic: magic, Version: 1, ClusterId: 5, NodeId: 1, Leader: &pb.LeaderHint{NodeId: 1}, Features: featurePoll}
+				return &pb.ServerHello{Magic: magic, Version: 1, FeatureLevel: 6, ClusterId: 5, NodeId: 1, Leader: &pb.LeaderHint{NodeId: 1}, Features: featurePoll}
 			case *pb.AttachSessionRequest:
 				if isPolled {
 					isFirst = false
@@ -205,7 +205,7 @@ func TestWaitsFailIfTheClusterIsReplaced(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, usual)
 	expect(t, hold(t, node.client, "a").Unlock())
-	node.setScript(always[*pb.ClientHello](&pb.ServerHello{Magic: magic, Version: 1, ClusterId: 6}))
+	node.setScript(always[*pb.ClientHello](&pb.ServerHello{Magic: magic, Version: 1, FeatureLevel: 6, ClusterId: 6}))
 	breakConnection(node.client)
 	expectText(t, node.client.Election("a").Observe(background, nil), ErrUnavailable, "another cluster")
 	expectText(t, receive(t, start(background, node.client, "a")), ErrUnavailable, "another cluster")

@@ -93,7 +93,7 @@ func (n *fakeNode) serve(socket net.Conn) {
 func usualExchange(op opcode) (request, reply proto.Message) {
 	switch op {
 	case opHello:
-		return &pb.ClientHello{}, &pb.ServerHello{Magic: magic, Version: 1, ClusterId: 5, NodeId: 1, Leader: &pb.LeaderHint{NodeId: 1}}
+		return &pb.ClientHello{}, &pb.ServerHello{Magic: magic, Version: 1, FeatureLevel: 6, ClusterId: 5, NodeId: 1, Leader: &pb.LeaderHint{NodeId: 1}}
 	case opOpen:
 		return &pb.OpenSessionRequest{}, &pb.OpenSessionReply{SessionId: 17}
 	case opAttach:
@@ -278,11 +278,24 @@ func TestDeadlineAllowsForSlewingWithoutARawClock(t *testing.T) {
 func TestNodeWithoutAClusterIDIsDialedAgain(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, replies[*pb.ClientHello](
-		&pb.ServerHello{Magic: magic, Version: 1, NodeId: 1, Leader: &pb.LeaderHint{NodeId: 1}}))
+		&pb.ServerHello{Magic: magic, Version: 1, FeatureLevel: 6, NodeId: 1, Leader: &pb.LeaderHint{NodeId: 1}}))
 	expect(t, hold(t, node.client, "a").Unlock())
 	if hellos := received[*pb.ClientHello](t, node, 1); len(hellos) < 2 {
 		t.Error("the client has used a node without a cluster id")
 	}
+}
+
+func TestHelloNeedsAFeatureLevelButItsNodeMayStillBeApplyingItsLog(t *testing.T) {
+	t.Parallel()
+	atLevel := func(level uint32) script {
+		_, hello := usualExchange(opHello)
+		hello.(*pb.ServerHello).FeatureLevel = level
+		return always[*pb.ClientHello](hello)
+	}
+	node := newFakeNode(t, atLevel(0))
+	expectText(t, errorOf(node.client.Lock(background, "a")), ErrUnavailable, node.address()+": runs a version of lockd before 0.8.0")
+	node.setScript(atLevel(1))
+	expect(t, hold(t, node.client, "a").Unlock())
 }
 
 func TestLateRenewalRevivesNoLock(t *testing.T) {

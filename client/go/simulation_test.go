@@ -78,7 +78,7 @@ func hintTo(host string) *pb.LeaderHint {
 }
 
 func helloOf(host, leader string, features uint64) *pb.ServerHello {
-	return &pb.ServerHello{Magic: magic, Version: 1, ClusterId: 5, NodeId: uint64(host[0]), Leader: hintTo(leader), Features: features}
+	return &pb.ServerHello{Magic: magic, Version: 1, FeatureLevel: 6, ClusterId: 5, NodeId: uint64(host[0]), Leader: hintTo(leader), Features: features}
 }
 
 // elect leaves only these hosts up. The leader may be "".

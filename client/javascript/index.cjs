@@ -509,6 +509,7 @@ var Call = class {
     }
     const json = await readReply(response, Boolean(this.#request.body?.lease));
     if (status === 202 && attempt.number < this.#count.attempts) return;
+    if (!id && [201, 400].includes(status)) this.#cluster.onUnnamed?.(withoutPassword(attempt.endpoint));
     this.#onReply(attempt, { ...json, ok, age: attempt.age, cluster: id });
   }
   /** @param {string} id the cluster that has refused an attempt, which was meant for another */
@@ -1248,6 +1249,7 @@ var Client = class {
   #log;
   #warnOfKey;
   #hasWarnedOfGenerator = false;
+  #hasWarnedOfHeader = false;
   /** @type {Map<api.Lock, api.Claim[]>} */
   #holds = /* @__PURE__ */ new Map();
   /** @type {Map<string, {count: number, isHeld?: boolean}>} the waits for the same names, and the cause of their last warning */
@@ -1273,7 +1275,12 @@ var Client = class {
     const { timeoutMs = Math.min(ttlMs, TIMEOUT_MS) } = options;
     check(timeoutMs > 0, "timeoutMs must be positive, such as 10000");
     const onFollow = (id) => log(`lockd: following the new cluster ${id}, to which the endpoints now lead`);
-    this.#cluster = { ...connection(options, log), ttl_ms: ttlMs, timeout_ms: timeoutMs, onFollow };
+    const onUnnamed = (endpoint) => {
+      if (this.#hasWarnedOfHeader) return;
+      this.#hasWarnedOfHeader = true;
+      log(`lockd: a reply from ${endpoint} lacks the header Lockd-Cluster. Unless a proxy is the cause, that node runs a version of lockd before 0.8.0, which this client does not support; upgrade the nodes`);
+    };
+    this.#cluster = { ...connection(options, log), ttl_ms: ttlMs, timeout_ms: timeoutMs, onFollow, onUnnamed };
     this.#owner = owner;
     this.#log = log;
     this.#warnOfKey = keyWarner(log);

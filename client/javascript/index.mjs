@@ -40,6 +40,7 @@ export class Client {
   #log;
   #warnOfKey;
   #hasWarnedOfGenerator = false;
+  #hasWarnedOfHeader = false;
   /** @type {Map<api.Lock, api.Claim[]>} */
   #holds = new Map();
   /** @type {Map<string, {count: number, isHeld?: boolean}>} the waits for the same names, and the cause of their last warning */
@@ -54,7 +55,13 @@ export class Client {
     const {timeoutMs = Math.min(ttlMs, TIMEOUT_MS)} = options;
     check(timeoutMs > 0, "timeoutMs must be positive, such as 10000");
     const onFollow = (/** @type {string} */ id) => log(`lockd: following the new cluster ${id}, to which the endpoints now lead`);
-    this.#cluster = {...connection(options, log), ttl_ms: ttlMs, timeout_ms: timeoutMs, onFollow};
+    const onUnnamed = (/** @type {string} */ endpoint) => {
+      if (this.#hasWarnedOfHeader) return;
+      this.#hasWarnedOfHeader = true;
+      log(`lockd: a reply from ${endpoint} lacks the header Lockd-Cluster. Unless a proxy is the cause, that node runs a version `
+        + "of lockd before 0.8.0, which this client does not support; upgrade the nodes");
+    };
+    this.#cluster = {...connection(options, log), ttl_ms: ttlMs, timeout_ms: timeoutMs, onFollow, onUnnamed};
     this.#owner = owner;
     this.#log = log;
     this.#warnOfKey = keyWarner(log);

@@ -410,6 +410,7 @@ class Call {
     }
     const json = await readReply(response, Boolean(this.#request.body?.lease));
     if (status === 202 && attempt.number < this.#count.attempts) return; // A later attempt has taken over the wait.
+    if (!id && [201, 400].includes(status)) this.#cluster.onUnnamed?.(withoutPassword(attempt.endpoint));
     this.#onReply(attempt, {...json, ok, age: attempt.age, cluster: id});
   }
 
@@ -496,6 +497,7 @@ const pause = (ms, options) => sleep(Math.max(0, ms), null, options).catch(() =>
  * @property {RequestInit} [init] the options of each `fetch`
  * @property {Send} [send] replaces the transport, for example to add credentials
  * @property {(id: string) => unknown} [onFollow] called when the client moves to a new cluster
+ * @property {(endpoint: string) => unknown} [onUnnamed] called if a grant or the refusal of an invalid request names no cluster
  * @property {boolean} [triesOnce] if set, a call ends with its first attempt
  */
 

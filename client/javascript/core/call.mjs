@@ -5,7 +5,7 @@ import {refreshAddresses} from "./addresses.mjs";
 import {ArrivalMargin} from "./arrival.mjs";
 import {CallAttempt, isUnsent, readReply} from "./attempt.mjs";
 import {pause, stopwatch} from "./clock.mjs";
-import {describeFailure, failure, outage} from "./errors.mjs";
+import {describeFailure, failure, outage, withoutPassword} from "./errors.mjs";
 import {Handshakes} from "./handshakes.mjs";
 import {follow, isMajority, noteCluster} from "./identity.mjs";
 import {FAILURE_PAUSE_MS, attemptTimeout, delayAfterHandshake, nextAttemptDelay} from "./schedule.mjs";
@@ -125,6 +125,7 @@ class Call {
     }
     const json = await readReply(response, Boolean(this.#request.body?.lease));
     if (status === 202 && attempt.number < this.#count.attempts) return; // A later attempt has taken over the wait.
+    if (!id && [201, 400].includes(status)) this.#cluster.onUnnamed?.(withoutPassword(attempt.endpoint));
     this.#onReply(attempt, {...json, ok, age: attempt.age, cluster: id});
   }
 

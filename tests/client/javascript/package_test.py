@@ -433,6 +433,16 @@ class Package(SharedClusterTest):
         cluster.ask("settings", "set", "session_ttl_ms_min=20000")
         self.run_program("assert(await client.withLock(name, (lock) => lock.held()));", cluster)
 
+    def test_replies_that_name_no_cluster_are_logged_once(self) -> None:
+        self.run_program("""
+            const {fetch} = globalThis;
+            await client.withLock(name, () => {});
+            assert.deepEqual(log, []);
+            globalThis.fetch = (...words) => fetch(...words).then(({body, status}) => new Response(body, {status}));
+            for (const _ of [1, 2]) assert(await client.withLock(name, (lock) => lock.held()));
+            assert.equal(log.length, 1);
+            assert.match(log[0], /127.0.0.1.* lacks the header Lockd-Cluster.*proxy.*before 0.8.0.*upgrade the nodes/);""")
+
     def test_a_maximum_hold_that_is_over_at_once_ends_an_unlimited_wait(self):
         self.run_program('await assert.rejects(client.withLock(name, (lock) => lock.held() && once(lock.signal, "abort"),'
                          '{maxHoldMs: 1}), {code: "lost"});')

@@ -3,7 +3,7 @@ import unittest
 
 import lockd
 from core_fixture import FROZEN, FULL, QUEUED, TTL, CoreTestCase, members
-from fake_node import HANG_UP, SILENT
+from fake_node import HANG_UP, SILENT, hello
 from lockd import lock_pb2 as pb
 from lockd.core import window, wire
 from lockd.core.operations import NEVER, Acquire, Drain, Release
@@ -72,12 +72,28 @@ class CoreTest(CoreTestCase):
         self.assertTrue(self.do(Drain()).is_done)
 
     def test_a_node_is_not_used_before_it_has_a_cluster_id(self) -> None:
-        self.nodes["a"][wire.HELLO] = pb.ServerHello(magic=wire.MAGIC, version=1, node_id=1, leader=pb.LeaderHint(node_id=1))
+        self.nodes["a"][wire.HELLO] = hello(cluster_id=0)
         hold = self.acquire(1)
         self.assertEqual(self.sent(wire.OPEN), [])
         self.nodes["a"].clear()
         self.run_for(2)
         self.assertTrue(hold.token and self.machine.cluster_id)
+
+    def test_a_hello_needs_a_feature_level_but_its_node_may_still_be_applying_its_log(self) -> None:
+        self.nodes["a"][wire.HELLO] = greeting = hello()
+        greeting.feature_level = 0
+        self.assert_fails(self.acquire(1), lockd.Unavailable, "a:7420: runs a version of lockd before 0.8.0.*upgrade the nodes")
+        self.assertEqual(self.sent(wire.OPEN), [])
+        greeting.feature_level = 1
+        self.assertTrue(self.acquire(1).token)
+
+    def test_an_unsupported_version_is_logged_once(self) -> None:
+        warning = "node 3 runs lockd 0.7.0, but this client needs 0.8.0 or later; upgrade the nodes"
+        for version, warnings in ((b"0.7.0", [warning]), (b"0.8.0", []), (b"0.10.0", []), (b"10.0.0", [])):
+            self.start("a")
+            self.nodes["a"][wire.STATUS] = pb.StatusReply(node_id=3, leader_id=3, version=version)
+            hold = self.acquire(70)
+            self.assertEqual((hold.loss, len(self.sent(wire.STATUS)), self.machine.outputs.warnings), ("", 2, warnings))
 
     def test_each_jeopardy_is_reported_once(self) -> None:
         hold = self.acquire(TTL + 0.1)

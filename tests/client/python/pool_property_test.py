@@ -87,7 +87,7 @@ class World:
         connection = self.links[link]
         connection.is_polled = False
         self.send(link, reply_frame(wire.HELLO, 0, pb.ServerHello(
-            magic=wire.MAGIC, version=1, cluster_id=5, node_id=ord(connection.node), requests_in_flight_max=4096,
+            magic=wire.MAGIC, version=1, cluster_id=5, node_id=ord(connection.node), requests_in_flight_max=4096, feature_level=6,
             features=wire.FEATURE_RELAY | wire.FEATURE_POLL | wire.FEATURE_SPARE, leader=self.hint())))
 
     def end_poll(self, link):

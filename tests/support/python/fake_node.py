@@ -25,7 +25,8 @@ HANG_UP = object()
 def hello(cluster_id: int = 5, leader: str = "", features: int = 0) -> Any:
     """Returns the hello of a leader, or of a follower if `leader` is an address."""
     return pb.ServerHello(magic=wire.MAGIC, version=1, cluster_id=cluster_id, node_id=1, requests_in_flight_max=4096,
-                          feature_level=6, features=features, leader=pb.LeaderHint(node_id=2 if leader else 1, client_address=leader.encode()))
+                          feature_level=6, features=features,
+                          leader=pb.LeaderHint(node_id=2 if leader else 1, client_address=leader.encode()))
 
 
 REPLIES = {wire.HELLO: hello(), wire.OPEN: pb.OpenSessionReply(session_id=17), wire.ATTACH: pb.AttachSessionReply(),

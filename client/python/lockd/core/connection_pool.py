@@ -1,6 +1,7 @@
 """The connections of a client, apart from the one in use (docs/reference/protocol.md, "Finding the cluster")."""
 import enum
 import itertools
+import re
 from random import Random
 from typing import Any
 
@@ -41,6 +42,7 @@ class ConnectionPool:
         self._link_ids = itertools.count(1)
         self._used: Link | None = None  # the link that was found last
         self._round_trip = 0.0
+        self._has_warned_of_version = False
 
     def step(self, now: float) -> Link | None:
         """Returns a link that the client should use from now on. Raises LockdError if waiting cannot help."""
@@ -139,6 +141,10 @@ class ConnectionPool:
         for member in status.members:
             if member.node_id == status.leader_id and (book.leader or status.leader_id != status.node_id):
                 book.leader, book.leader_node = book.learn(member, now), member.node_id
+        if not self._has_warned_of_version and re.match(rb"0\.[0-7]\.", status.version):
+            self._has_warned_of_version = True
+            self._outputs.warnings.append(f"node {status.node_id} runs lockd {wire.text(status.version)}, but this client needs "
+                                          "0.8.0 or later; upgrade the nodes")
 
     def describe_errors(self) -> str:
         return self.book.describe_errors(link.endpoint for link in self.links.values() if self.mode is Mode.SEARCHING)
@@ -240,6 +246,8 @@ class ConnectionPool:
             self.on_failure(link, wire.text(message.message), _FAILURES.get(message.code, DialFailure.TRANSIENT), now)
         elif not isinstance(message, pb.ServerHello) or message.magic != wire.MAGIC:
             raise wire.ProtocolError("this is not the client port of a lockd node")
+        elif not message.feature_level:  # Any other level proves nothing, because the node may still be applying its log.
+            raise wire.ProtocolError("runs a version of lockd before 0.8.0, which this client does not support; upgrade the nodes first")
         elif not message.cluster_id:
             self.on_failure(link, "the cluster has not formed yet, or the node is not part of it", DialFailure.TRANSIENT, now)
         elif self.probe.cluster_id not in (0, message.cluster_id):  # The dial began before the cluster id was known.

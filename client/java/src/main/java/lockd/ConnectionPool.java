@@ -35,8 +35,10 @@ final class ConnectionPool {
   private final SparePlan spares;
   private final ConnectionChoice choice;
   private final Consumer<Link> connect;
+  private final Consumer<String> warn;
   private final long sparePatience;
   private long roundTrip;
+  private boolean hasWarnedOfVersion;
 
   /** {@code connect} starts a dial, which ends in {@link #onFrame} or {@link #onFailure} unless it times out. */
   ConnectionPool(Settings settings, Random random, Consumer<Link> connect, Consumer<String> warn) {
@@ -47,6 +49,7 @@ final class ConnectionPool {
     choice = new ConnectionChoice(settings.outageMax());
     sparePatience = Math.min(settings.outageMax() / 10, Timers.OVERDUE);
     this.connect = connect;
+    this.warn = warn;
   }
 
   /** Returns a link that the client should use from now on, or null. Throws if waiting cannot help. */
@@ -174,6 +177,11 @@ final class ConnectionPool {
       book.leader = book.learn(member, now);
       book.leaderNode = member.id();
     }
+    if (!hasWarnedOfVersion && status.version().matches("0\\.[0-7]\\..*")) {
+      hasWarnedOfVersion = true;
+      warn.accept("node " + status.nodeId() + " runs lockd " + status.version() + ", but this client needs 0.8.0 or later; "
+          + "upgrade the nodes");
+    }
   }
 
   String describeErrors() {
@@ -292,6 +300,9 @@ final class ConnectionPool {
       }
     } else if (!(frame.reply() instanceof Reply.Hello hello)) {
       onFailure(link, Frame.NOT_LOCKD, DialFailure.PERMANENT, now);
+    } else if (hello.featureLevel() == 0) { // Any other level proves nothing, because the node may still be applying its log.
+      onFailure(link, "runs a version of lockd before 0.8.0, which this client does not support; upgrade the nodes first",
+          DialFailure.PERMANENT, now);
     } else if (hello.clusterId() == 0) {
       onFailure(link, "the cluster has not formed yet, or the node is not part of it", DialFailure.TRANSIENT, now);
     } else if (probe.clusterId != 0 && hello.clusterId() != probe.clusterId) { // The dial began before the id was known.

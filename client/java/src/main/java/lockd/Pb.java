@@ -47,7 +47,7 @@ interface Pb {
   interface HoldRecord { int OWNER_ID = 2, TOKEN = 3, MODE = 4, PERMITS = 5, VALUE = 8, IS_CLOSED = 9, IS_REVOKED = 10, IS_RESTORED = 12; }
   interface LockRecord { int WAITERS = 9, HOLDS = 10; }
   interface GetLockReply { int STAMP = 1, LOCK = 2; }
-  interface StatusReply { int NODE_ID = 2, LEADER_ID = 4, MEMBERS = 17; }
+  interface StatusReply { int NODE_ID = 2, LEADER_ID = 4, VERSION = 13, MEMBERS = 17; }
   interface MemberRecord { int NODE_ID = 1, CLIENT_ADDRESS = 3; }
   interface WatchRequest { int NAME = 1, AFTER_INDEX = 3, WAIT_MS = 5; }
 

@@ -79,7 +79,7 @@ sealed interface Reply {
   /** A revoked hold is not among the holders, but it still leads, because its work may be running. */
   record State(LockInfo lock, Optional<Election.Leader> leader, long index) implements Reply {}
 
-  record Members(long nodeId, long leaderId, List<Node> members) implements Reply {}
+  record Members(long nodeId, long leaderId, String version, List<Node> members) implements Reply {}
 
   /** A reply without content that matters. */
   record Done() implements Reply {}
@@ -140,7 +140,8 @@ sealed interface Reply {
     for (Fields each : it.messages(Pb.StatusReply.MEMBERS)) {
       members.add(new Node(each.number(Pb.MemberRecord.NODE_ID), each.text(Pb.MemberRecord.CLIENT_ADDRESS)));
     }
-    return new Members(it.number(Pb.StatusReply.NODE_ID), it.number(Pb.StatusReply.LEADER_ID), members);
+    return new Members(it.number(Pb.StatusReply.NODE_ID), it.number(Pb.StatusReply.LEADER_ID),
+        it.text(Pb.StatusReply.VERSION), members);
   }
 
   private static Renewal attached(Fields it) throws IOException {

@@ -62,7 +62,7 @@ public class ConnectionPoolTest {
     client.members = List.of("", "", "");
     client.backends = List.of("a", "b", "c", "a").iterator();
     for (String host : List.of("a", "b", "c")) {
-      SimulatedClient.Node node = client.put(host, new Reply.Hello(5, host.charAt(0), 'a', "hidden", POLLS, 100, 0));
+      SimulatedClient.Node node = client.put(host, new Reply.Hello(5, host.charAt(0), 'a', "hidden", POLLS, 100, 6));
       if (!host.equals("a")) node.attachError = failure(Reply.Failure.UNAVAILABLE, "hidden");
     }
     client.freeze("hidden");
@@ -247,7 +247,7 @@ public class ConnectionPoolTest {
     link.onHello(hello("a", "a", POLLS), 2 * Clock.SECOND);
     assertEquals(Timers.ROUND_TRIP_MAX, link.roundTrip);
     link.requestMembers(2 * Clock.SECOND);
-    link.dispatch(new Frame(Frame.STATUS, 1, new Reply.Members(1, 1, List.of())), 2 * Clock.SECOND + Clock.MILLISECOND);
+    link.dispatch(new Frame(Frame.STATUS, 1, new Reply.Members(1, 1, "", List.of())), 2 * Clock.SECOND + Clock.MILLISECOND);
     assertEquals(Clock.MILLISECOND, link.roundTrip);
   }
 
@@ -340,11 +340,36 @@ public class ConnectionPoolTest {
     }
   }
 
+  // ---- Versions
+
+  @Test
+  public void aHelloNeedsAFeatureLevelButItsNodeMayStillBeApplyingItsLog() {
+    SimulatedClient client = new SimulatedClient("a");
+    client.put("a", new Reply.Hello(5, 'a', 'a', "a", POLLS, 100, 0));
+    String message = assertThrows(LockdException.class, () -> client.run(1000)).getMessage();
+    assertTrue(message, message.contains("a:7420: runs a version of lockd before 0.8.0"));
+    SimulatedClient other = new SimulatedClient("a");
+    other.put("a", new Reply.Hello(5, 'a', 'a', "a", POLLS, 100, 1));
+    other.run(1000);
+    assertEquals(List.of("a"), other.taken);
+  }
+
+  @Test
+  public void anUnsupportedVersionIsLoggedOnce() {
+    String warning = "node 97 runs lockd 0.7.0, but this client needs 0.8.0 or later; upgrade the nodes";
+    for (String version : List.of("0.7.0", "0.8.0", "0.10.0", "10.0.0")) {
+      SimulatedClient client = new SimulatedClient("a").elect("a", "a", POLLS);
+      client.version = version;
+      client.run(130_000);
+      assertEquals(version.equals("0.7.0") ? List.of(warning) : List.of(), client.warnings);
+    }
+  }
+
   // ---- Which cluster
 
   @Test
   public void anEndpointThatComesUpInAnotherClusterIsSkipped() {
-    for (Reply reply : List.of(failure(Reply.Failure.WRONG_CLUSTER, ""), new Reply.Hello(6, 'b', 'b', "b", POLLS, 100, 0))) {
+    for (Reply reply : List.of(failure(Reply.Failure.WRONG_CLUSTER, ""), new Reply.Hello(6, 'b', 'b', "b", POLLS, 100, 6))) {
       SimulatedClient client = new SimulatedClient("b,a").elect("a", "a", POLLS).warmUp(10);
       client.nodes.clear();
       client.put("b", reply);
@@ -360,7 +385,7 @@ public class ConnectionPoolTest {
   @Test
   public void endpointsThatWereAllDownAreComparedWhenTheyComeUp() {
     SimulatedClient client = new SimulatedClient("a,b").warmUp(3000).elect("a", "a", POLLS);
-    client.put("b", new Reply.Hello(6, 'b', 'b', "b", POLLS, 100, 0));
+    client.put("b", new Reply.Hello(6, 'b', 'b', "b", POLLS, 100, 6));
     String message = assertThrows(LockdException.class, () -> client.run(1000)).getMessage();
     assertTrue(message, message.contains("a:7420 is in cluster 5") && message.contains("b:7420 is in cluster 6"));
   }

@@ -105,6 +105,7 @@ final class FakeNode implements AutoCloseable {
   private Requests.Message reply(int opcode, Fields request) throws IOException {
     return switch (opcode) {
       case Frame.HELLO -> message().fixed(Pb.ServerHello.MAGIC, Frame.MAGIC).number(Pb.ServerHello.VERSION, 1)
+          .number(Pb.ServerHello.FEATURE_LEVEL, 6)
           .number(Pb.ServerHello.FEATURES, features & request.number(Pb.ClientHello.FEATURES))
           .number(Pb.ServerHello.CLUSTER_ID, clusterId).number(Pb.ServerHello.NODE_ID, leader == this ? 1 : 2)
           .number(Pb.ServerHello.REQUESTS_IN_FLIGHT_MAX, 100).bytes(Pb.ServerHello.LEADER, message()

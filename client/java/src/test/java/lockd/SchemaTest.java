@@ -76,9 +76,9 @@ public class SchemaTest {
 
   @Test
   public void repliesAboutSessions() throws IOException {
-    assertReply(new Reply.Hello(7, 2, 2, "a:1", 16, 99, 0), Frame.HELLO, "ServerHello",
+    assertReply(new Reply.Hello(7, 2, 2, "a:1", 16, 99, 6), Frame.HELLO, "ServerHello",
         "magic: 0x314C43444B434F4C version: 1 features: 16 cluster_id: 7 node_id: 2 requests_in_flight_max: 99 "
-        + LEADER);
+        + "feature_level: 6 " + LEADER);
     assertReply(new Reply.Failure(3, "m", new Reply.Node(2, "a:1"), 50 * Clock.MILLISECOND, true), Frame.OPEN, "Error",
         "code: ERROR_CODE_RESOURCE_EXHAUSTED message: 'm' retry_after_ms: 50 limit_name: 'l' " + LEADER);
     assertReply(new Reply.Renewal(1, 2, List.of(), List.of(), 0), Frame.OPEN, "OpenSessionReply",
@@ -88,8 +88,8 @@ public class SchemaTest {
     assertReply(new Reply.Renewal(0, 0, List.of(), List.of(4L, 5L), 0), Frame.KEEP_ALIVE, "KeepAliveReply", MARKS);
     assertReply(new Reply.Pinged(5 * Clock.SECOND), Frame.PING, "PingReply", "waiter_interval_ms: 5000");
     assertReply(new Reply.Marked(1, List.of(4L, 5L)), Frame.HOLD_MARKED, "HoldMarked", "session_id: 1 " + MARKS);
-    assertReply(new Reply.Members(3, 4, List.of(new Reply.Node(5, "a:1"), new Reply.Node(0, ""))), Frame.STATUS, "StatusReply",
-        "node_id: 3 leader_id: 4 members { node_id: 5 client_address: 'a:1' } members { peer_address: 'b:2' }");
+    assertReply(new Reply.Members(3, 4, "v", List.of(new Reply.Node(5, "a:1"), new Reply.Node(0, ""))), Frame.STATUS, "StatusReply",
+        "node_id: 3 leader_id: 4 version: 'v' members { node_id: 5 client_address: 'a:1' } members { peer_address: 'b:2' }");
     assertReply(new Reply.Ended(1, true), Frame.SESSION_ENDED, "SessionEnded",
         "session_id: 1 reason: SESSION_END_REASON_REVOKED");
   }

@@ -47,6 +47,7 @@ final class SimulatedClient {
   final List<String> warnings = new ArrayList<>();
   List<String> members = List.of("a", "b", "c"); // the addresses of the nodes a, b and so on
   Iterator<String> backends = Stream.generate(() -> "a").iterator();
+  String version = "0.8.0";
   long roundTripMs = 1;
   long now;
   int polls;
@@ -70,7 +71,7 @@ final class SimulatedClient {
   }
 
   static Reply.Hello hello(String host, String leader, int features) {
-    return new Reply.Hello(5, host.charAt(0), leader.isEmpty() ? 0 : leader.charAt(0), leader, features, 100, 0);
+    return new Reply.Hello(5, host.charAt(0), leader.isEmpty() ? 0 : leader.charAt(0), leader, features, 100, 6);
   }
 
   static Reply.Failure failure(int code, String leader) {
@@ -193,7 +194,7 @@ final class SimulatedClient {
     found.roundTrip = Math.min(found.roundTrip, roundTripMs * MILLISECOND);
     List<Reply.Node> records = new ArrayList<>();
     for (String address : members) records.add(new Reply.Node('a' + records.size(), address));
-    pool.onMembers(new Reply.Members(found.node, found.hello.leaderId(), records), now);
+    pool.onMembers(new Reply.Members(found.node, found.hello.leaderId(), version, records), now);
     later(60_000, () -> reportMembers(found));
   }
 

@@ -107,7 +107,7 @@ public class SparesTest {
   @Test
   public void aRefusedSpareIsSeldomDialedAndLogsNothing() {
     for (Reply reply : List.of(hello("b", "a", POLLS), failure(Reply.Failure.RESOURCE_EXHAUSTED, ""),
-        failure(Reply.Failure.WRONG_CLUSTER, ""), new Reply.Hello(6, 'b', 'b', "b", SPARES, 100, 0))) {
+        failure(Reply.Failure.WRONG_CLUSTER, ""), new Reply.Hello(6, 'b', 'b', "b", SPARES, 100, 6))) {
       SimulatedClient client = begin("a", 2);
       client.put("b", reply);
       client.run(299_000);
@@ -300,9 +300,9 @@ public class SparesTest {
     SimulatedClient client = begin("balancer", 2);
     client.members = List.of("balancer", "balancer", "balancer");
     client.backends = List.of("abbbcc".split("")).iterator();
-    client.put("a", new Reply.Hello(5, 'a', 'a', "balancer", SPARES, 100, 0));
+    client.put("a", new Reply.Hello(5, 'a', 'a', "balancer", SPARES, 100, 6));
     client.warmUp(3000);
-    for (String host : List.of("b", "c")) client.put(host, new Reply.Hello(5, host.charAt(0), 'c', "balancer", SPARES, 100, 0));
+    for (String host : List.of("b", "c")) client.put(host, new Reply.Hello(5, host.charAt(0), 'c', "balancer", SPARES, 100, 6));
     client.breakLink();
     client.run(30_000);
     assertEquals(List.of("b", "c"), client.taken);
