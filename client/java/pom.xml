@@ -24,11 +24,11 @@
   </properties>
 
   <dependencies>
-    <!-- Only the tests use it, so you can exclude it. Programs written for 0.4.0 and earlier may get it from here. -->
     <dependency>
       <groupId>com.google.protobuf</groupId>
       <artifactId>protobuf-java</artifactId>
       <version>${protobuf.version}</version>
+      <scope>test</scope>
     </dependency>
     <dependency>
       <groupId>junit</groupId>

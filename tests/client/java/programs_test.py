@@ -116,8 +116,7 @@ class NewestJdk(ProgramTest):
         program.write_text(re.search(r"(?s)```java\n(.*?)```", (ROOT / "client/java/README.md").read_text())[1])
         cluster = nodes.SecureCluster(self, 1)
         environment = {**os.environ, "LOCKD_ENDPOINTS": cluster.endpoints[0], **cluster.identity("admin")}
-        # Maven puts protobuf-java on the class path.
-        java = [ROOT / "build/newest-jdk/bin/java", *SHORT, "-cp", f"{ROOT}/build/java/lockd-client.jar:/usr/share/java/protobuf.jar"]
+        java = [ROOT / "build/newest-jdk/bin/java", *SHORT, "-cp", ROOT / "build/java/lockd-client.jar"]
         for flags in ([], ["--sun-misc-unsafe-memory-access=deny"]):
             with self.subTest(flags):
                 self.assertIn("locked with token", self.run_program(*java, *flags, program, env=environment))
@@ -140,15 +139,10 @@ class Packages(ProgramTest):
         folder = self.new_project()
         shutil.copytree("/usr/share/maven-repo", folder / "repository", copy_function=os.symlink)
         maven = ["mvn", "--offline", "--quiet", "--batch-mode", f"-Dmaven.repo.local={folder}/repository",
-                 "-Dsurefire.version=2.22.3", "-DskipTests"]
-        # Only Debian's version is available offline, and -D does not affect the pom of a dependency.
-        pom = re.sub(r"(?<=<protobuf.version>)[^<]+", "3.21.12", (folder / "vendor/pom.xml").read_text())
-        (folder / "vendor/pom.xml").write_text(pom)
-        pom = pom.replace("lockd-client", "app")
+                 "-Dprotobuf.version=3.21.12", "-Dsurefire.version=2.22.3", "-DskipTests"]
+        pom = (folder / "vendor/pom.xml").read_text().replace("lockd-client", "app")
         dependency = re.search(r"(?s)```xml\n(.*?)```", MANUAL)[1]
         (folder / "pom.xml").write_text(re.sub(r"(?s)<dependency>.*</dependency>", dependency, pom))
-        # Released programs may get protobuf-java through the client's pom.
-        (folder / "src/main/java/Transitive.java").write_text("class Transitive { com.google.protobuf.ByteString bytes; }")
         for goal in (["-f", "vendor", "install"], ["compile"]):
             subprocess.run(maven + goal, cwd=folder, env={**os.environ, "MAVEN_OPTS": " ".join(SHORT)}, check=True)
         [jar] = folder.glob("repository/lockd/lockd-client/*/*.jar")
