@@ -29,7 +29,7 @@ func TestInvalidConfigs(t *testing.T) {
 		"cannot be combined": {TLS: &tls.Config{}, CAFile: short},
 		"no such file":       {CAFile: short + "er"},
 		"no PEM certificate": {CAFile: short},
-		"16 to 256 bytes":    {TLS: &tls.Config{}, TokenFile: short},
+		"16 to 256":          {TLS: &tls.Config{}, TokenFile: short},
 	} {
 		expectText(t, errorOf(New(config)), ErrInvalid, text)
 	}

@@ -4,16 +4,16 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
+	"strings"
 	"sync"
 	"time"
-	"unicode/utf16"
 )
 
 const (
@@ -89,24 +89,10 @@ func (c *credential) load() (v *version, err error) {
 		if len(content) > fileBytesMax {
 			return nil, fmt.Errorf("%s is larger than 1 MiB", path)
 		}
-		v.files = append(v.files, toUTF8(content))
+		v.files = append(v.files, content)
 	}
 	v.value, err = c.parse(v.files)
 	return v, err
-}
-
-// toUTF8 decodes a file by its byte order mark. Windows PowerShell writes such files.
-func toUTF8(content []byte) []byte {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(content) >= 2 && order.Uint16(content) == 0xFEFF {
-			units := make([]uint16, len(content)/2)
-			for i := range units {
-				units[i] = order.Uint16(content[2*i:])
-			}
-			return []byte(string(utf16.Decode(units[1:])))
-		}
-	}
-	return bytes.TrimPrefix(content, []byte("\uFEFF"))
 }
 
 // reload reads the files again, unless one is a pipe or the like, which could block. It returns
@@ -213,9 +199,11 @@ func (v *version) status() (isUnproven, hasOther bool) {
 	return v != v.of.working, v != v.of.working || v != v.of.newest
 }
 
+func withoutMark(pem []byte) []byte { return bytes.TrimPrefix(pem, []byte("\uFEFF")) }
+
 func parseCA(files [][]byte) (any, error) {
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(files[0]) {
+	if !pool.AppendCertsFromPEM(withoutMark(files[0])) {
 		return nil, errors.New("it contains no PEM certificate")
 	}
 	return pool, nil
@@ -223,19 +211,32 @@ func parseCA(files [][]byte) (any, error) {
 
 func parseCertificate(files [][]byte) (any, error) {
 	key := files[len(files)-1]
-	certificate, err := tls.X509KeyPair(files[0], key)
+	certificate, err := tls.X509KeyPair(withoutMark(files[0]), withoutMark(key))
 	if err != nil && bytes.Contains(key, []byte("ENCRYPTED")) {
 		err = errors.New("the key needs a passphrase; decrypt it, or set Config.TLS")
 	}
 	return &certificate, err
 }
 
+var (
+	// ASCII text in UTF-8, UTF-16LE or UTF-16BE. In any other file, dropping bytes could
+	// leave a different token.
+	asciiText   = regexp.MustCompile(`^((\xEF\xBB\xBF)?[\t-\r -~]*|(\xFF\xFE)?([\t-\r -~]\x00)*|(\xFE\xFF)?(\x00[\t-\r -~])*)$`)
+	accessToken = regexp.MustCompile(`^[ -~]{16,256}$`)
+	// Windows PowerShell writes UTF-16.
+	zerosAndMarks = strings.NewReplacer("\x00", "", "\xEF\xBB\xBF", "", "\xFE", "", "\xFF", "")
+)
+
 func parseToken(files [][]byte) (any, error) {
-	token := bytes.TrimSpace(files[0])
-	if len(token) < 16 || len(token) > 256 || bytes.IndexByte(token, 0) >= 0 {
-		return nil, errors.New("an access token is text of 16 to 256 bytes, in UTF-8 or in UTF-16 with a byte order mark")
+	latin1 := make([]rune, len(files[0])) // A regexp matches runes, not bytes.
+	for i, each := range files[0] {
+		latin1[i] = rune(each)
 	}
-	return token, nil
+	token := strings.TrimSpace(zerosAndMarks.Replace(string(files[0])))
+	if !asciiText.MatchString(string(latin1)) || !accessToken.MatchString(token) {
+		return nil, errors.New("an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16")
+	}
+	return []byte(token), nil
 }
 
 // An identity has the versions that one connection uses.

@@ -11,13 +11,15 @@ import {check} from "./request.mjs";
 /** @import {Cluster} from "./core/cluster.mjs" */
 /** @import {Send} from "./core/transport.mjs" */
 /** @import {ClientOptions} from "./types.js" */
-/** @typedef {{contents: (string | undefined)[], agent?: Agent, token?: string, refusals: Map<string, () => number>}} Version */
+/** @typedef {{contents: (Buffer | undefined)[], agent?: Agent, token?: string, refusals: Map<string, () => number>}} Version */
 
 const RELOAD_MS = 1000;
 const REFUSAL_MS = 10_000; // how long a node gets the previous credentials after it has refused the new ones
 const IDLE_MS = 5000; // A node or proxy must not be the first to close an idle connection.
 const TRUST_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex"); // what `openssl x509 -addtrust serverAuth` appends
 const SERVER_USAGES = ["1.3.6.1.5.5.7.3.1", "2.5.29.37.0"]; // serverAuth and anyExtendedKeyUsage
+// ASCII text in UTF-8, UTF-16LE or UTF-16BE. In any other file, dropping bytes could leave a different token.
+const ASCII_TEXT = /^((\xef\xbb\xbf)?[\t-\r -~]*|(\xff\xfe)?([\t-\r -~]\0)*|(\xfe\xff)?(\0[\t-\r -~])*)$/;
 
 /** @type {(list: unknown) => string[]} */
 const entries = (list) => String(list ?? "").split(",").map((entry) => entry.trim()).filter(Boolean);
@@ -52,11 +54,12 @@ function withVariables(options, log) {
   return all;
 }
 
-/** @type {(path: string) => string} Windows PowerShell writes UTF-16. */
-function readText(path) {
-  const bytes = readFileSync(path);
-  if (bytes[0] === 0xfe && bytes[1] === 0xff) bytes.swap16();
-  return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8").replace(/^\uFEFF/, "");
+/** @type {(bytes: Buffer) => string} */
+function parseToken(bytes) {
+  const text = bytes.toString("latin1");
+  const token = text.replace(/[\0\xef\xbb\xbf\xfe\xff]/g, "").trim(); // Windows PowerShell writes UTF-16.
+  check(ASCII_TEXT.test(text) && /^[ -~]{16,256}$/.test(token), "an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16");
+  return token;
 }
 
 /** @type {(option: string, path?: string) => void} If there is no such file, the value may be the secret itself. */
@@ -167,14 +170,12 @@ class Credentials {
   /** @type {(known?: Version[]) => Version} */
   #load(known = []) {
     try {
-      const contents = this.#paths.map((path) => path && readText(path));
-      const [ca, cert, key, text] = contents;
+      const contents = this.#paths.map((path) => (path ? readFileSync(path) : undefined));
       const same = known.find((version) => isDeepStrictEqual(version.contents, contents));
       if (same) return same;
-      const token = text?.trim();
+      const [ca, cert, key] = contents.map((bytes) => bytes && new TextDecoder().decode(bytes));
+      const token = contents[3] && parseToken(contents[3]);
       checkPem(ca, cert, key);
-      check(token === undefined || /^[ -~]{16,256}$/.test(token),
-        "an access token has 16 to 256 ASCII characters, saved as UTF-8, or as UTF-16 with a byte order mark");
       const secureContext = this.#tls && createSecureContext({ca: ca && trusted(ca), cert, key, ...this.#tls});
       const agent = this.#tls && new Agent({keepAlive: true, timeout: IDLE_MS, secureContext, ...this.#tls});
       return {contents, agent, token, refusals: new Map()};

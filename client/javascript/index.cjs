@@ -954,6 +954,7 @@ var REFUSAL_MS = 1e4;
 var IDLE_MS = 5e3;
 var TRUST_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex");
 var SERVER_USAGES = ["1.3.6.1.5.5.7.3.1", "2.5.29.37.0"];
+var ASCII_TEXT = /^((\xef\xbb\xbf)?[\t-\r -~]*|(\xff\xfe)?([\t-\r -~]\0)*|(\xfe\xff)?(\0[\t-\r -~])*)$/;
 var entries = (list) => String(list ?? "").split(",").map((entry) => entry.trim()).filter(Boolean);
 function parseEndpoints(given) {
   const urls = entries(given).map((url) => url.replace(/\/+$/, ""));
@@ -977,10 +978,11 @@ function withVariables(options, log) {
   all.endpoints = listed.filter((entry) => !ports.includes(entry)).map((entry) => entry.replace(/^([\w.-]+|\[.+\])(:7420)?$/, `${scheme}://$1:7423`));
   return all;
 }
-function readText(path) {
-  const bytes = (0, import_node_fs.readFileSync)(path);
-  if (bytes[0] === 254 && bytes[1] === 255) bytes.swap16();
-  return bytes.toString(bytes[0] === 255 && bytes[1] === 254 ? "utf16le" : "utf8").replace(/^\uFEFF/, "");
+function parseToken(bytes) {
+  const text2 = bytes.toString("latin1");
+  const token = text2.replace(/[\0\xef\xbb\xbf\xfe\xff]/g, "").trim();
+  check(ASCII_TEXT.test(text2) && /^[ -~]{16,256}$/.test(token), "an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16");
+  return token;
 }
 function checkSecretPath(option, path) {
   try {
@@ -1069,16 +1071,12 @@ var Credentials = class {
   /** @type {(known?: Version[]) => Version} */
   #load(known = []) {
     try {
-      const contents = this.#paths.map((path) => path && readText(path));
-      const [ca, cert, key, text2] = contents;
+      const contents = this.#paths.map((path) => path ? (0, import_node_fs.readFileSync)(path) : void 0);
       const same = known.find((version) => (0, import_node_util3.isDeepStrictEqual)(version.contents, contents));
       if (same) return same;
-      const token = text2?.trim();
+      const [ca, cert, key] = contents.map((bytes) => bytes && new TextDecoder().decode(bytes));
+      const token = contents[3] && parseToken(contents[3]);
       checkPem(ca, cert, key);
-      check(
-        token === void 0 || /^[ -~]{16,256}$/.test(token),
-        "an access token has 16 to 256 ASCII characters, saved as UTF-8, or as UTF-16 with a byte order mark"
-      );
       const secureContext = this.#tls && (0, import_node_tls.createSecureContext)({ ca: ca && trusted(ca), cert, key, ...this.#tls });
       const agent = this.#tls && new import_node_https2.Agent({ keepAlive: true, timeout: IDLE_MS, secureContext, ...this.#tls });
       return { contents, agent, token, refusals: /* @__PURE__ */ new Map() };

@@ -35,7 +35,6 @@ class Case:
     name: str
     files: dict[str, File]  # by the variable's name, without LOCKD_
     cause: str = ""  # If it is set, the client must fail with a message that matches it.
-    may_work: bool = False  # The manual does not promise this form, but some clients accept it.
     in_handshake: bool = False  # The node refuses it. HTTP clients skip the case, because they retry until their timeout.
     endpoint: str = "{}"
 
@@ -73,11 +72,18 @@ def generated_cases(folder: Path, other_ca: bytes, token: str) -> list[Case]:
         Case("a token in UTF-8 with a byte order mark", with_token(line.encode("utf-8-sig"))),
         Case("a token in UTF-16LE", with_token(codecs.BOM_UTF16_LE + line.encode("utf-16-le"))),
         Case("a token in UTF-16BE", with_token(codecs.BOM_UTF16_BE + line.encode("utf-16-be"))),
+        Case("a token in UTF-16LE without a byte order mark", with_token(line.encode("utf-16-le"))),
+        Case("a token in UTF-16BE without a byte order mark", with_token(line.encode("utf-16-be"))),
         Case("a token from a pipe", with_token(Pipe(line.encode()))),
         Case("a token with the certificate of another principal", with_token(line.encode()) | {
             "CERTIFICATE": (folder / "shop.crt").read_bytes(), "KEY": (folder / "shop.key").read_bytes()}),
 
-        Case("a token in UTF-16 without a byte order mark", with_token(line.encode("utf-16-le")), "UTF-(8|16)", may_work=True),
+        Case("a token with an umlaut", with_token(f"{token}\u00fc".encode()), "ASCII"),
+        Case("a token of two lines", with_token(2 * line.encode()), "ASCII"),
+        # Without their zeros and the bytes of byte order marks, these three files would be printable.
+        Case("a token with a Latin-1 letter", with_token(token.encode() + b"\xff"), "ASCII"),
+        Case("a token with an ideograph in UTF-16", with_token(f"{token}\u4e00".encode("utf-16")), "ASCII"),
+        Case("a token of ideographs in UTF-16", with_token(codecs.BOM_UTF16_LE + token.encode()), "ASCII"),
         Case("an empty token file", with_token(b""), r"16( to |\.\.)256"),
         Case("a token that is too long", with_token(5 * token.encode()), r"16( to |\.\.)256"),
         Case("an unknown token", with_token(2 * PASSWORD.encode()), "unknown|not know|not list"),
@@ -141,7 +147,7 @@ def own_ca_cases() -> list[Case]:
         Case("a CA in DER", files | {"AUTHORITY": ROOT.x509.public_bytes(pki.DER)}, not_pem),
         Case("a key in DER", files | {"KEY": _key(owner, encoding=pki.DER)}, not_pem),
         Case("a PKCS #12 archive", in_one_file(archive), not_pem),
-        Case("a key in UTF-16", files | {"KEY": owner.key_pem.decode().encode("utf-16")}, not_pem, may_work=True),
+        Case("a key in UTF-16", files | {"KEY": owner.key_pem.decode().encode("utf-16")}, not_pem),
         Case("the key and the certificate swapped", files | {"CERTIFICATE": owner.key_pem, "KEY": owner.chain()}, not_pem),
         Case("a key in PKCS #8 with a passphrase", files | {"KEY": _key(owner, password=PASSWORD)}, "needs a passphrase"),
         Case("a key in SEC 1 with a passphrase", files | {"KEY": _key(owner, traditional, password=PASSWORD)},

@@ -120,8 +120,7 @@ class CredentialsTest(unittest.TestCase):
         for secret in (PASSWORD, token, *re.findall(r"[\w+/]{32}", str(list(case.files.values())).replace("\\n", " "))):
             self.assertNotIn(secret, output)
         message = "\n".join(line for line in output.splitlines() if not line[:1].isspace())  # without stack frames
-        if not case.may_work:
-            self.assertEqual(has_locked, not case.cause, message)
+        self.assertEqual(has_locked, not case.cause, message)
         if not has_locked:
             self.assertRegex(message, re.compile(case.cause, re.IGNORECASE))
 

@@ -1,7 +1,7 @@
 """The credentials of a client: its TLS context and access token. The environment variables are those of lockctl."""
-import codecs
 import functools
 import os
+import re
 import ssl
 from pathlib import Path
 from typing import NamedTuple
@@ -12,7 +12,8 @@ from .endpoints import Endpoint
 from .tls_files import File, TlsFiles, check_secret_path, read_files, remake_context, tls_context
 from .versions import Content, Version, Versions
 
-_TOKEN_BYTES_MIN, _TOKEN_BYTES_MAX = 16, 256
+# ASCII text in UTF-8, UTF-16LE or UTF-16BE. In any other file, dropping bytes could leave a different token.
+_ASCII_TEXT = rb"(\xef\xbb\xbf)?[\t-\r -~]*|(\xff\xfe)?([\t-\r -~]\0)*|(\xfe\xff)?(\0[\t-\r -~])*"
 
 
 class Credentials(NamedTuple):
@@ -135,13 +136,7 @@ def _token_versions(file: File | None) -> Versions:
 
 
 def _parse_token(file: File, data: bytes) -> bytes:
-    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # Windows PowerShell writes such files.
-    try:
-        token = data.decode("utf-16" if is_utf16 else "utf-8-sig").strip().encode()
-    except UnicodeDecodeError:
-        token = b"\0"
-    if b"\0" in token:
-        raise ValueError(f"token_file {file} must be text in UTF-8, or in UTF-16 with a byte order mark")
-    if not _TOKEN_BYTES_MIN <= len(token) <= _TOKEN_BYTES_MAX:
-        raise ValueError(f"the token in token_file {file} has {len(token)} bytes, not {_TOKEN_BYTES_MIN} to {_TOKEN_BYTES_MAX}")
+    token = data.translate(None, b"\0\xef\xbb\xbf\xfe\xff").strip()  # Windows PowerShell writes UTF-16.
+    if not re.fullmatch(_ASCII_TEXT, data) or not re.fullmatch(rb"[ -~]{16,256}", token):
+        raise ValueError(f"cannot load token_file {file}: an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16")
     return token

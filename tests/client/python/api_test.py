@@ -347,11 +347,11 @@ class ArgumentsTest(WithClients):
 
     def test_token_files_in_common_encodings(self) -> None:
         file, tls = self.cluster.folder / "token", mock.Mock()
-        for encoding in ("utf-8", "utf-8-sig", "utf-16"):
+        for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"):
             file.write_text("0123456789abcdef\r\n", encoding=encoding)
             self.assertEqual(find_identity(tls, file).choose(mock.Mock(), 0).token.content[0], b"0123456789abcdef")
-        file.write_text("0123456789abcdef", encoding="utf-16-le")
-        self.assertRaisesRegex(ValueError, "token_file .* UTF-8", find_identity, tls, file)
+            file.write_text("0123456789abcdef\u4e2d", encoding=encoding)
+            self.assertRaisesRegex(ValueError, "token_file .* ASCII", find_identity, tls, file)
 
 
 unittest.main()

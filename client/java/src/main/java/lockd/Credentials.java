@@ -1,7 +1,6 @@
 package lockd;
 
-import static java.nio.charset.StandardCharsets.UTF_16;
-import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import java.io.IOException;
 import java.io.InputStream;
@@ -26,6 +25,9 @@ import javax.net.ssl.SSLContext;
  */
 final class Credentials {
   private static final int FILE_BYTES_MAX = 1 << 20;
+  /** ASCII text in UTF-8, UTF-16LE or UTF-16BE. In any other file, dropping bytes could leave a different token. */
+  private static final String ASCII_TEXT =
+      "(\\xEF\\xBB\\xBF)?[\t-\r -~]*|(\\xFF\\xFE)?([\t-\r -~]\0)*+|(\\xFE\\xFF)?(\0[\t-\r -~])*+";
 
   /** What the application has configured. Each part may be null. */
   record Sources(SSLContext context, Path authority, Path certificate, Path key, Path tokenFile) {
@@ -89,7 +91,7 @@ final class Credentials {
     Version chosen = versions.get(index);
     boolean isNewPrincipal = !Objects.equals(chosen.certificate, old.certificate)
         || !Objects.equals(chosen.token, old.token);
-    return new Choice(chosen, old, context(chosen), chosen.token == null ? new byte[0] : chosen.token.getBytes(UTF_8),
+    return new Choice(chosen, old, context(chosen), chosen.token == null ? new byte[0] : chosen.token.getBytes(ISO_8859_1),
         chosen.equals(newest), index == versions.size() - 1, versions.size() > 1,
         isNewPrincipal && refusals < versions.size());
   }
@@ -138,11 +140,10 @@ final class Credentials {
   private String readToken(String previous) throws IOException {
     String text = read(sources.tokenFile, previous);
     if (text == null) return null;
-    String token = text.replace("\uFEFF", "").strip();
-    if (token.contains("\0") || token.contains("\uFFFD")) {
-      throw new IOException("the token file is not text in UTF-8, or in UTF-16 with a byte order mark");
+    String token = text.replaceAll("[\0\\xEF\\xBB\\xBF\\xFE\\xFF]", "").strip(); // Windows PowerShell writes UTF-16.
+    if (!text.matches(ASCII_TEXT) || !token.matches("[ -~]{16,256}")) {
+      throw new IOException("an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16");
     }
-    LockRequest.encode("the access token", token, 16, 256);
     return token;
   }
 
@@ -163,8 +164,7 @@ final class Credentials {
     try (InputStream in = Files.newInputStream(file)) {
       byte[] bytes = in.readNBytes(FILE_BYTES_MAX + 1);
       if (bytes.length > FILE_BYTES_MAX) throw new IOException(file + " is larger than 1 MiB");
-      boolean hasUtf16Mark = bytes.length > 0 && (bytes[0] & 0xFE) == 0xFE; // Windows PowerShell writes such files.
-      return new String(bytes, hasUtf16Mark ? UTF_16 : UTF_8);
+      return new String(bytes, ISO_8859_1);
     }
   }
 

@@ -122,7 +122,7 @@ public class TlsTest {
         "no private key", node.client().tls(authority, file("app.crt"), file("app.crt")),
         "no certificate", node.client().tls(file("app.key")),
         "missing.crt", node.client().tls(file("missing.crt")),
-        "5 bytes", node.client().tls(authority).tokenFile(file("short.token")));
+        "16 to 256", node.client().tls(authority).tokenFile(file("short.token")));
     mistakes.forEach((cause, builder) -> {
       String message = assertThrows(IllegalArgumentException.class, builder::build).getMessage();
       assertTrue(message, message.contains(cause));
