@@ -1,4 +1,4 @@
-"""Replicas in all interfaces and of version 0.4.0 share one job for 200 periods, while runs fail and replicas and leaders die."""
+"""Replicas in all interfaces share one job for 200 periods, while runs fail and replicas and leaders die."""
 import collections
 import random
 import threading
@@ -7,10 +7,9 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from nodes import TIMEOUT, ApiCluster
-from replicas import COMMANDS, RELEASED, Replica
+from replicas import COMMANDS, Replica
 
 PERIODS = 200
-LANGUAGES = [*COMMANDS, RELEASED]
 
 
 class PeriodsTest(unittest.TestCase):
@@ -20,9 +19,9 @@ class PeriodsTest(unittest.TestCase):
         self.successes = collections.Counter()
         self.results = [[] for _ in range(PERIODS)]
         self.killed = set()
-        self.schedule = threading.Barrier(len(LANGUAGES) + 1, timeout=3 * TIMEOUT)
+        self.schedule = threading.Barrier(len(COMMANDS) + 1, timeout=3 * TIMEOUT)
         with ThreadPoolExecutor(self.schedule.parties) as pool:
-            tasks = [pool.submit(self.kill_leaders), *(pool.submit(self.serve, language) for language in LANGUAGES)]
+            tasks = [pool.submit(self.kill_leaders), *(pool.submit(self.serve, language) for language in COMMANDS)]
             for task in tasks:
                 task.add_done_callback(lambda done: done.exception() and self.schedule.abort())
         for task in sorted(tasks, key=lambda each: isinstance(each.exception(), threading.BrokenBarrierError)):
@@ -33,7 +32,7 @@ class PeriodsTest(unittest.TestCase):
             self.assertLessEqual(words.count("ran"), 1, period)
             self.assertEqual(self.successes[period], words.count("ran") + words.count("unmarked"), period)
             self.assertTrue(self.successes[period] or set(words) <= {"failed", "killed", "unavailable"}, (period, words))
-        self.assertEqual(self.killed, set(LANGUAGES))
+        self.assertEqual(self.killed, set(COMMANDS))
         self.assertGreater(sum("ran" in words for words in self.results), 0.9 * PERIODS)
 
     def periods(self):

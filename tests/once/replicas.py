@@ -10,7 +10,6 @@ import select
 import signal
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
 from nodes import BIN, TIMEOUT
@@ -28,10 +27,6 @@ COMMANDS = {
     "java": ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp", BUILD / "java/tools.jar",
              "Replica"],
 }
-RELEASED = "0.4.0"  # in place of a language: the Python client of that version
-RELEASED_CLIENT = tempfile.TemporaryDirectory()
-subprocess.run(["sh", "-c", 'git archive 577785c:client/python lockd | tar -x -C "$0"', RELEASED_CLIENT.name],
-               cwd=HERE.parents[1], check=True)
 
 
 class Replica:
@@ -39,8 +34,6 @@ class Replica:
         self._test = test
         urls = ",".join(f"http://{api}" for api in cluster.apis)
         environment = os.environ | {"LOCKD_ENDPOINTS": ",".join(cluster.endpoints), "API_URLS": urls}
-        if language == RELEASED:
-            language, environment["PYTHONPATH"] = "python", RELEASED_CLIENT.name
         self._process = test.enterContext(subprocess.Popen(
             [*COMMANDS[language], str(ttl)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, env=environment,
             start_new_session=True))

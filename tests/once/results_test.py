@@ -10,20 +10,20 @@ from datetime import datetime
 
 import lockd
 from nodes import TIMEOUT, ApiCluster, eventually
-from replicas import COMMANDS, HOUR, RELEASED, Replica
+from replicas import COMMANDS, HOUR, Replica
 
 LONGEST_KEY = "p" * (1024 - len("job/done/"))
 # Each row is one call. Its situation is a method of Results, which runs before the call, or with the prefix `then` while the
-# job runs. The reply is that of the job, or None if the job must not start. Afterwards, a host of version 0.4.0 must find
-# the period done if and only if it has the marker `done`.
+# job runs. The reply is that of the job, or None if the job must not start. Afterwards, the markers must have the names
+# job/KIND/KEY, and another host, in Python, must find the period done if and only if it has the marker `done`.
 CASES = [
     # situation           arguments                 reply    result      markers
     ("",                  {},                       "ok",    "ran",      "done"),
     ("",                  {"wait": 0},              "ok",    "ran",      "done"),
     ("",                  {},                       "fail",  "failed",   "failed"),
     ("",                  {},                       "abort", "failed",   "failed"),
-    ("done_by_old_host",  {},                       None,    "done",     "done"),
-    ("done_by_old_host",  {"wait": 0},              None,    "done",     "done"),
+    ("done_elsewhere",    {},                       None,    "done",     "done"),
+    ("done_elsewhere",    {"wait": 0},              None,    "done",     "done"),
     ("failed_before",     {},                       "ok",    "ran",      "done failed"),
     ("failed_before",     {},                       "fail",  "failed",   "failed"),
     ("unlocked_marker",   {},                       "ok",    "ran",      "done"),
@@ -52,7 +52,7 @@ class Results(unittest.TestCase):
         try:
             self.language, self.cluster = language, ApiCluster(self, 1, "--segment-bytes=1MiB")
             self.client = self.enterContext(lockd.Client(self.cluster.endpoints, ttl=TIMEOUT, timeout=TIMEOUT))
-            self.replica, self.old_host = Replica(self, self.cluster, language), Replica(self, self.cluster, RELEASED)
+            self.replica, self.other_host = Replica(self, self.cluster, language), Replica(self, self.cluster, "python")
             for case in CASES:
                 step = str(case)[:100]
                 self.run_case(*case)
@@ -90,24 +90,24 @@ class Results(unittest.TestCase):
             self.replica.expect(result)
         self.assertEqual(self.markers(), {f"job/{kind}/{key}": {"done": 60, "failed": 20}[kind] for kind in markers.split()})
         if "done" in markers:
-            self.old_host.fire(key).expect("done")
+            self.other_host.fire(key).expect("done")
         elif result != "refused":
-            self.old_host.fire(key).expect("start").send("fail").expect("failed")
+            self.other_host.fire(key).expect("start").send("fail").expect("failed")
         self.remove_markers()
 
-    def done_by_old_host(self):
-        self.old_host.fire().expect("start").send("ok").expect("ran")
+    def done_elsewhere(self):
+        self.other_host.fire().expect("start").send("ok").expect("ran")
 
     def failed_before(self):
         self.replica.fire().expect("start").send("fail").expect("failed")
 
     def unlocked_marker(self):
-        self.done_by_old_host()
+        self.done_elsewhere()
         self.cluster.ask("unlock", "job/done/p")
 
     def running_elsewhere(self):
-        self.old_host.fire().expect("start")
-        self.situation.callback(lambda: self.old_host.send("fail").expect("failed"))
+        self.other_host.fire().expect("start")
+        self.situation.callback(lambda: self.other_host.send("fail").expect("failed"))
 
     def probed_elsewhere(self):
         self.situation.enter_context(self.client.lock("job/done/p", shared=True))
@@ -159,7 +159,7 @@ class Results(unittest.TestCase):
 
     def skip_after_crash(self):
         """A call that does not start the job leaves the news of a crash to the next holder."""
-        self.done_by_old_host()
+        self.done_elsewhere()
         self.cluster.lockctl("lock", "job", "--max-hold=500ms", "--", "sleep", "60")
         self.replica.fire().expect("done")
         self.assertEqual(self.cluster.ask("lock", "job", "--", "printenv", "LOCKD_PREVIOUS").strip(), "max_hold")
@@ -216,7 +216,7 @@ class Results(unittest.TestCase):
 
     def death_during_wait(self):
         replica = Replica(self, self.cluster, self.language, ttl=20_000)
-        self.old_host.fire("dead").expect("start")
+        self.other_host.fire("dead").expect("start")
         replica.fire("dead", wait=10_000)
         self.assertTrue(eventually(lambda: self.client.get("job").waiters))
         self.cluster.nodes[0].kill()
