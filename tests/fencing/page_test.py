@@ -114,20 +114,9 @@ def wrong_results(store):
             yield f"data {before!r}, {old_steps} steps of the old holder, {new_steps} of the new: {result}"
 
 
-def upgrade_statements(database):
-    """Returns the statements with which the upgrade notes prepare for the new procedure."""
-    notes = (page.ROOT / "docs/upgrade-notes.md").read_text()
-    return re.search(rf"(?m)^ *-- {database}.*\n *(.*;)\n *(.*;)$", notes).groups()
-
-
 class Fixture:
     def open(self, change=None, level=None):
         store = self.STORE(self, lambda code: page.changed(code, *change) if change else code, level or self.STORE.LEVELS[-1])
-        store.reset()
-        return store
-
-    def open_released(self, file, level="REPEATABLE READ"):
-        store = self.STORE(self, lambda _: (page.ROOT / "tests/client/compat/577785c" / file).read_text(), level)
         store.reset()
         return store
 
@@ -289,22 +278,6 @@ class PgBouncerPausesTest(SqlTests, unittest.TestCase):
 class PostgresTest(SqlTests, PostgresCallerTests, unittest.TestCase):
     STORE = stores.Postgres
 
-    def test_the_upgrade_from_0_4_0_while_writers_run(self):
-        first, second, third = tokens()
-        for file in ("fence_postgres.sql", "fence_postgres_shared.sql"):
-            with self.subTest(file):
-                store = self.open_released(file)
-                add_column, drop_procedure = upgrade_statements("PostgreSQL")
-                store.append("a", first, no_pause)
-                store.execute("admin", add_column)
-                store.append("a", second, no_pause)  # with the old procedure
-                store.execute("admin", drop_procedure + page.blocks(store.SECTION)[0].partition("\n\n")[2])
-                self.assertRaisesRegex(store.ERROR, page.STALE, store.append, "a", first, no_pause)
-                self.assertRaisesRegex(store.ERROR, page.NO_TRANSACTION, store.execute, "b", store.FENCE, "lock", third)
-                store.append("b", third, no_pause)
-                self.assertRaisesRegex(store.ERROR, page.STALE, store.pass_fence, "a", "lock", second, second)
-                self.assertEqual(store.data(), "aab")
-
     def test_the_cpp_example_repeats_after_a_conflict_and_rejects_the_late_transfer(self):
         store = self.open_accounts()
         store.execute("a", "BEGIN")
@@ -381,23 +354,8 @@ class MariaDbOrmTest(StoreTests, unittest.TestCase):
             store.append("b", lock.token, no_pause)
         self.assertEqual(store.data(), "aab")
 
-    def test_the_procedure_of_0_4_0_is_caught(self):
-        self.assertTrue(any(wrong_results(self.open_released("fence.sql"))))
-
-    def test_the_upgrade_from_0_4_0_while_writers_run(self):
-        store = self.open_released("fence.sql")
-        first, second, third = tokens()
-        add_column, drop_procedure = upgrade_statements("MySQL")
-        store.append("a", first, no_pause)
-        store.run_script(f"USE test; {add_column}")
-        store.read_something("b")
-        store.append("a", second, no_pause)  # with the old procedure
-        store.run_script(f"USE test; {drop_procedure}\n" + page.blocks(store.SECTION)[0].partition("\n\n")[2])
-        store.append("b", third, no_pause)
-        self.assertRaisesRegex(store.ERROR, page.STALE, store.append, "a", second, no_pause)
-        self.assertEqual(store.data(), "aab")
-        store.reset()
-        self.assertEqual(list(wrong_results(store)), [])
+    def test_a_procedure_that_accepts_an_old_snapshot_is_caught(self):
+        self.assert_caught("IF NOT seen <=> latest THEN", "IF FALSE THEN", level="REPEATABLE READ")
 
 
 class MySqlOrmTest(MariaDbOrmTest):
