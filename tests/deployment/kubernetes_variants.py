@@ -1,11 +1,13 @@
 """Checks the uses of the manifests that kubernetes_test.py leaves out, each in its own namespace."""
 import json
+import re
 import subprocess
+from pathlib import Path
 
 import pki
 import yaml
 
-RELEASES = ["0b1cdbd", "60d6f0d", "577785c", "62db2b3"]
+[PREVIOUS_RELEASE] = re.findall(r"(?m)^previous_release=(\w+)$", (Path(__file__).resolve().parents[2] / ".ci/jobs.sh").read_text())
 
 
 def responds(address, path, status):
@@ -66,12 +68,11 @@ def check_pod_security(host):
 
 def check_upgrades(host):
     """Most fields of a StatefulSet are immutable."""
-    for release in RELEASES:
-        space = Namespace(host, f"from-{release}")
-        released = by_name(subprocess.check_output(["git", "show", f"{release}:tools/package/kubernetes/lockd.yaml"]))
-        released["StatefulSet/lockd"]["spec"]["replicas"] = 0  # The host does not have that image.
-        space.apply(released.values())
-        space.run("apply --dry-run=server -f lockd.yaml")
+    space = Namespace(host, "upgraded")
+    released = by_name(subprocess.check_output(["git", "show", f"{PREVIOUS_RELEASE}:tools/package/kubernetes/lockd.yaml"]))
+    released["StatefulSet/lockd"]["spec"]["replicas"] = 0  # The host does not have that image.
+    space.apply(released.values())
+    space.run("apply --dry-run=server -f lockd.yaml")
 
 
 def check_ipv6_without_tls(host):
@@ -87,7 +88,7 @@ def check_ipv6_without_tls(host):
     space.run("create job backup --from=cronjob/lockd-backup")
     space.run("wait job/backup --for=condition=Complete --timeout=5m")
     volumes = space.run("get pvc data-lockd-{0,1,2} -o jsonpath='{.items[*].spec.volumeName}'").split()
-    # The released manifests put the data there.
+    # Existing volumes have their data there.
     assert [host.run(f"ls /volumes/{volume}") for volume in volumes] == ["node-1\n", "node-2\n", "node-3\n"]
     space.run("scale statefulset/lockd --replicas=1")
     space.wait_until_alive_but_not_ready("lockd-0")

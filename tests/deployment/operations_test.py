@@ -17,7 +17,6 @@ from hosts import TIMEOUT
 from packaged import DOCS, HostsTest, add_drop_in, block_with, main, read_blocks, write_program
 
 PAGES = DOCS / "operations"
-REFERENCE_PAGES = [DOCS / "upgrade-notes.md", DOCS / "reference/operations.md"]
 WORKSTATION = "10.0.0.10"
 # Each command line and each edit of a file counts once for every machine that it concerns.
 STEPS_MAX = {"set_up": 18, "set_policy": 2, "set_up_job_hosts": 11, "start_jobs": 6, "monitor": 3, "back_up_daily": 5,
@@ -57,7 +56,7 @@ def query(expression):
 
 class Operator(HostsTest):
     def setUp(self):
-        self.pages = {page.stem: page for page in [*PAGES.glob("*.md"), *REFERENCE_PAGES]
+        self.pages = {page.stem: page for page in [*PAGES.glob("*.md"), DOCS / "reference/operations.md"]
                       if page.stem not in ("load-test", "several-clusters")}  # tests/docs follows those pages.
         self.not_run = {text for page in self.pages.values() for language, text in read_blocks(page)
                         if language == "sh" and not text.startswith("lockbench")}  # tests/docs runs lockbench.
@@ -317,7 +316,7 @@ class Operator(HostsTest):
         self.assertIn("billing-1", self.desk.run(billing + self.block("quotas", "lockctl whoami")))
         self.assertIn("billing-1", self.paste("quotas", "lockctl usage"))
         self.assertIn("sessions_max", self.paste("sizing", "settings set"))
-        self.paste("upgrade-notes", "modern_principals=1")
+        self.paste("upgrades", "modern_principals=1")
         lock, search = self.block("security", "--trace-id").splitlines()
         self.desk.run(lock)
         self.wait_for(search, self.leader())
