@@ -4,7 +4,8 @@ release_jobs=(simulation asan tsan faults languages upgrades)
 packaging_jobs=(installs newest versions debian12 debian13 debian downloads systemd kubernetes browser workflow)
 other_jobs=(measurements)
 parts=([simulation]='seeds slow_tests coverage mutants instructions' [asan]='asan_tests fuzz'
-  [faults]='random_faults bank overload' [languages]='ends tls go java http python fencing')
+  [faults]='random_faults bank overload' [languages]='ends tls go java http python fencing'
+  [upgrades]='rolling previous_manual')
 
 # build PRESET [TARGET...]
 build() {
@@ -217,27 +218,34 @@ job_fencing() {
 }
 
 # The release from which users upgrade to today's version. "Releasing" in CONTRIBUTING.md says when it changes.
-previous_release=4c4222b
+previous_release=6ff508b5
 
-# build_release COMMIT: unpacks that commit into build/ci/COMMIT, and builds its lockd and lockctl there.
-build_release() {
-  local source=$root/build/ci/$1
-  git cat-file -e "$1^{commit}" || die 2 "the commit $1 is missing; in a shallow clone, run git fetch --unshallow"
-  mkdir -p "$source"
-  git archive "$1" | tar -x -C "$source"
-  (cd "$source" && tools/install_packages build && build_preset release lockd lockctl)
+# Unpacks that release into build/ci/COMMIT, and builds these targets there.
+build_previous_release() {
+  export LOCKD_PREVIOUS_TREE=$root/build/ci/$previous_release
+  git cat-file -e "$previous_release^{commit}" ||
+    die 2 "the commit $previous_release is missing; in a shallow clone, run git fetch --unshallow"
+  mkdir -p "$LOCKD_PREVIOUS_TREE"
+  git archive $previous_release | tar -x -C "$LOCKD_PREVIOUS_TREE"
+  (cd "$LOCKD_PREVIOUS_TREE" && tools/install_packages build && build_preset release "$@")
 }
 
-# Tests against the real programs of the previous release, and of version 0.2.0. In the default job, a lower feature level
-# stands in for older nodes.
-job_upgrades() {
-  build_release $previous_release
-  build_release 0b1cdbd
+# Nodes and clients of the previous release work beside today's.
+job_rolling() {
+  build_previous_release lockd lockctl
   build_programs
-  LOCKD_PREVIOUS_TREE=$root/build/ci/$previous_release python_test tests/e2e/rolling_upgrade_test.py
-  export LOCKD_RELEASED_BIN=$root/build/ci/0b1cdbd/build/release/bin
-  tests release -R '^(e2e/large_policy|e2e/repair|tools/lease)$'
-  python_test tests/e2e/released_nodes_test.py
+  python_test tests/e2e/rolling_upgrade_test.py
+}
+
+# The examples of the previous release's manual work with today's programs, libraries and clients.
+job_previous_manual() {
+  local group
+  for group in go java http python fencing; do tools/install_packages "$group"; done
+  tools/dev/npm_install
+  build_previous_release lockd_c_library
+  build_programs lockd_c_library lockd_client_library lockd_testing_library
+  client/java/build.sh
+  python_test tests/upgrades/examples_test.py
 }
 
 # ---- packaging ----

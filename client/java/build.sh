@@ -63,9 +63,6 @@ fi
 LOCKD_BIN=$(realpath "${LOCKD_BIN:-build/release/bin}")
 export LOCKD_BIN PYTHONDONTWRITEBYTECODE=1
 
-# The programs of earlier releases run elsewhere. Here they are only checked for warnings.
-find tests/client/compat -name '*.java' | while read -r program; do compile compat "$out/lockd-client.jar" "$program"; done
-
 libraries=$PWD/$out/lockd-client.jar:$protobuf:$junit
 compile tests "$libraries" client/java/src/test/java/lockd/*.java
 mapfile -t tests < <(basename -s .java client/java/src/test/java/lockd/*Test.java)

@@ -159,9 +159,11 @@ class Ci(unittest.TestCase):
             for action in caches:
                 self.assertEqual(steps[f"actions/cache/{action}"]["with"]["path"], job["env"]["CCACHE_DIR"])
 
-    def test_upgrades_start_from_the_last_pinned_release_and_have_its_history(self):
-        pinned = re.findall(r"(?m)^\| `(\w+)` \|", (ROOT / "tests/client/compat/README.md").read_text())
-        self.assertEqual(re.findall(r"(?m)^previous_release=(\w+)$", (ROOT / ".ci/jobs.sh").read_text()), pinned[-1:])
+    def test_upgrades_start_from_the_last_release_and_have_its_history(self):
+        [commit] = re.findall(r"(?m)^previous_release=(\w+)$", (ROOT / ".ci/jobs.sh").read_text())
+        released = subprocess.check_output(["git", "show", f"{commit}:CMakeLists.txt"], cwd=ROOT, text=True)
+        versions = re.findall(r"(?m)^## (\S+)", (ROOT / "CHANGELOG.md").read_text())
+        self.assertEqual(re.search(r"project\(lockd VERSION (\S+)", released)[1], versions[1])
         [checkout] = (step for step in workflow("ci")["run"]["steps"] if step.get("uses", "").startswith("actions/checkout"))
         self.assertEqual(checkout["with"]["fetch-depth"], 0)
 

@@ -35,7 +35,7 @@ SETTINGS = {
     "locks_per_session_max": "Held locks of one session.",
     "waiters_per_session_max": "Like `waiters_max`, for one session.",
     "cleanup_holds_max": "Holds of ended sessions that one log entry releases.",
-    "modern_principals": "Rule that takes a principal from a certificate: 1, or 0 as in 0.2.0. An upgraded cluster starts with 0.",
+    "modern_principals": "Rule that takes a principal from a certificate: 1, or 0 for its first common name. Old stored data can have 0.",
 }
 # The file, name and description of each bound that no flag changes.
 NODE_BOUNDS = [

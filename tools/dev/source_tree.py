@@ -8,9 +8,6 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 SKIPPED_FOLDERS = {".git", "build", "lockd-data", "__pycache__", ".cache", ".vscode", ".idea"}
-# The `compat` folders hold programs and tables from earlier versions, which must stay as they were written
-# (tests/hygiene/released.sh).
-SKIPPED_FOLDERS.add("compat")
 TEXT_SUFFIXES = {".h", ".cc", ".proto", ".pml", ".txt", ".md", ".py", ".sh", ".cmake", ".json", ".in", ""}
 
 

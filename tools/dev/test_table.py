@@ -22,8 +22,6 @@ CODE = re.compile("`([^`]+)`")
 PRODUCT = ("protocol", "consensus", "server", "client", "tools")
 # Each test in these folders belongs to a row.
 FILED_BY_SUBJECT = tuple(f"tests/{name}/" for name in (*PRODUCT, "e2e"))
-# This one is the runner of tests/client/compat, which concerns the whole product.
-NOT_A_TEST = "tests/client/compat_test.py"
 
 
 class Row(NamedTuple):
@@ -89,7 +87,7 @@ def problems() -> Iterator[str]:
     yield from (f"{folder} has a row, but no files" for folder in sorted(listed - present))
     yield from (f"the row of {row.folders[0]} names no test" for row in rows if not row.tests and not row.commands)
     # The command of a row runs the tests in the folder that mirrors it.
-    reached = {Path(NOT_A_TEST), *(test for row in rows for test in row.tests),
+    reached = {*(test for row in rows for test in row.tests),
                *(test for row in rows if row.commands for test in tests_in("tests" / row.folders[0]))}
     for file in files:
         if is_test(file) and str(file).startswith(FILED_BY_SUBJECT) and file not in reached:

@@ -57,6 +57,17 @@ TEST(FenceGate, TheWriterMayReadUnderItsOwnLock) {
   EXPECT_FALSE(gate.Admit(FencingToken(4), LockMode::kShared));
 }
 
+TEST(FenceGate, ContinuesFromItsThreeStoredTokens) {
+  FenceGate gate;
+  EXPECT_TRUE(gate.Admit(FencingToken(5), LockMode::kExclusive));
+  EXPECT_TRUE(gate.Admit(FencingToken(8), LockMode::kShared, FencingToken(3)));
+  FenceGate restored(gate.largest_token(), gate.last_exclusive(), gate.floor());
+  EXPECT_EQ(restored.floor(), FencingToken(3));
+  EXPECT_FALSE(restored.Admit(FencingToken(4), LockMode::kShared));
+  EXPECT_FALSE(restored.Admit(FencingToken(7), LockMode::kExclusive));
+  EXPECT_TRUE(restored.Admit(FencingToken(7), LockMode::kShared));
+}
+
 // Of three permits, the second passes to a fourth holder while the first is still in use.
 TEST(FenceGate, APermitThatWentOnIsRefusedWhenNoOlderOneIsLeft) {
   FenceGate gate;

@@ -48,6 +48,7 @@ TEST_F(Modes, ReadersShareALockableAndAWriterIsAlone) {
   const std::unique_lock writing(writer, 5s);
   EXPECT_TRUE(writing.owns_lock());
   EXPECT_FALSE(reader.try_lock_shared());
+  EXPECT_FALSE(reader.try_lock_shared_until(std::chrono::steady_clock::now() + 10ms));
   EXPECT_FALSE(reader.held());
 }
 

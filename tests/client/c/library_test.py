@@ -85,6 +85,14 @@ class SharedObject(InFolder):
         self.assertEqual(needed - {"ld", "libc", "libm", "libgcc_s", "libssl", "libcrypto"},
                          set() if PACKAGED else {"libabsl", "libprotobuf", "libstdc++"})
 
+    def test_reports_the_version_of_its_package(self):
+        version = self.succeed(sys.executable, "-c", """if True:
+            from ctypes import CDLL, c_char_p
+            version = CDLL("liblockd-c.so.1").lockd_version
+            version.restype = c_char_p
+            print(version().decode())""")
+        self.assertEqual(version, self.succeed("pkg-config", "--modversion", "lockd-c"))
+
     def test_keeps_running_after_dlclose(self):
         self.succeed(sys.executable, "-c", """if True:
             import _ctypes, os

@@ -115,6 +115,7 @@ public class FencedLockTest {
     assertTrue(isAvailable(client, shared("downgrade")));
     assertFalse(isAvailable(other, exclusive("downgrade")));
     assertEquals(token, lock.readLock().getFence());
+    assertEquals(token, lock.readLock().getFenceFloor());
     NODE.lockctl("unlock", "downgrade");
     eventually(() -> !lock.readLock().isLockedByCurrentThread());
     assertThrows(LockLostException.class, lock.readLock()::unlock);

@@ -1,0 +1,26 @@
+# The top-level project of the mixed tree. It builds the release's C++ programs as a user would, with the installed library.
+cmake_minimum_required(VERSION 3.25)
+project(examples CXX)
+find_package(lockd REQUIRED COMPONENTS testing)
+find_package(GTest REQUIRED)
+set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_SOURCE_DIR}/build/release/bin)
+
+# The release lists its programs with these functions of tools/cmake/LockdBuild.cmake.
+function(lockd_program name)
+  cmake_parse_arguments(arg "" "" "SOURCES;DEPS" ${ARGN})
+  list(TRANSFORM arg_DEPS REPLACE "^lockd_client$" lockd::client)
+  add_executable(${name} ${arg_SOURCES})
+  target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
+  target_link_libraries(${name} PRIVATE ${arg_DEPS})
+endfunction()
+function(lockd_test name)
+  lockd_program(${name} ${ARGN} GTest::gtest_main)
+endfunction()
+function(lockd_seldom_run)
+endfunction()
+function(lockd_python_test)
+endfunction()
+
+set(LOCKD_BUILD_TESTS ON)
+add_subdirectory(client/examples)
+add_subdirectory(tests/client/programs)
