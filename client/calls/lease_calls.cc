@@ -56,7 +56,7 @@ class LeaseRequests {
   // Must come first, because another cluster would report that the session has ended.
   AsyncStatus CheckCluster() {
     const absl::StatusOr<uint64_t> index = co_await ReadCommittedIndex(shared_, reader_);
-    // A handle has no id. Version 0.3.0 wrote the id 0 if the cluster formed during the acquire.
+    // A handle has no id, and a stored lease file can have the id 0.
     if (!index.ok() || ticket_.cluster_id() == 0 ||
         reader_.cluster_id().value() == ticket_.cluster_id()) {
       co_return index.status();
