@@ -34,6 +34,8 @@ THE_RULES_THEMSELVES = ("tools/dev/tidy.py", "tests/hygiene/tidy_snippets.py")
 LIBRARIES = {
     "absl/": "absl",
     "google/protobuf/": "protobuf",
+    "boost/algorithm/": "boost_text",
+    "boost/locale/": "boost_text",
     "boost/": "asio",
     "spdlog/": "spdlog",
     "fmt/": "spdlog",
@@ -100,7 +102,8 @@ FOLDERS = {
     # The one place for system calls that differ between systems; see the rule system_calls.
     "protocol/base/system.": Folder((), ("absl", "posix")),
     # It reads with descriptors, because a hanging read of a stream can block exit().
-    "protocol/base/text_file.cc": Folder(("protocol/base/",), ("absl", "posix")),
+    "protocol/base/text_file.cc": Folder(("protocol/base/",), ("absl", "boost_text", "posix")),
+    "protocol/base/hex.h": Folder((), ("absl", "boost_text")),
     "protocol/": Folder(("protocol/",), ("absl", "protobuf")),
     # Asio itself, for server and client; nothing else of this folder links it.
     "protocol/asio_impl.cc": Folder((), ("asio",), own_folder=False),
