@@ -222,7 +222,7 @@ type LockMode int32
 const (
 	LockMode_LOCK_MODE_UNSPECIFIED LockMode = 0
 	LockMode_LOCK_MODE_EXCLUSIVE   LockMode = 1
-	// From feature level 2 on. protocol/base/lock_mode.h lists which can hold a lock together.
+	// protocol/base/lock_mode.h lists which can hold a lock together.
 	LockMode_LOCK_MODE_SHARED                  LockMode = 2
 	LockMode_LOCK_MODE_UPDATE                  LockMode = 3
 	LockMode_LOCK_MODE_INTENT_SHARED           LockMode = 4
@@ -353,7 +353,7 @@ func (AcquireResult) EnumDescriptor() ([]byte, []int) {
 type HoldEnd int32
 
 const (
-	HoldEnd_HOLD_END_UNSPECIFIED  HoldEnd = 0 // by a release, or over 31 days ago (below feature level 5: an hour)
+	HoldEnd_HOLD_END_UNSPECIFIED  HoldEnd = 0 // by a release, or over 31 days ago
 	HoldEnd_HOLD_END_EXPIRED      HoldEnd = 1 // its session was not renewed in time
 	HoldEnd_HOLD_END_DISCONNECTED HoldEnd = 2 // ... lost its connection for longer than its grace
 	HoldEnd_HOLD_END_REVOKED      HoldEnd = 3 // by an operator
@@ -954,7 +954,7 @@ const (
 	MemberAction_MEMBER_ACTION_ADD         MemberAction = 1 // as a learner; the leader makes it a voter once it has the log
 	MemberAction_MEMBER_ACTION_REMOVE      MemberAction = 2 // for good: a node id is never given twice
 	MemberAction_MEMBER_ACTION_PROMOTE     MemberAction = 3 // a learner becomes a voter now, however far behind it is
-	MemberAction_MEMBER_ACTION_UPDATE      MemberAction = 4 // it is at another peer address now; versions that do not know this answer INVALID_ARGUMENT
+	MemberAction_MEMBER_ACTION_UPDATE      MemberAction = 4 // it is at another peer address now
 )
 
 // Enum value maps for MemberAction.
@@ -1394,9 +1394,9 @@ type ServerHello struct {
 	FrameBytesMax       uint32      `protobuf:"varint,6,opt,name=frame_bytes_max,json=frameBytesMax,proto3" json:"frame_bytes_max,omitempty"`
 	RequestsInFlightMax uint32      `protobuf:"varint,7,opt,name=requests_in_flight_max,json=requestsInFlightMax,proto3" json:"requests_in_flight_max,omitempty"`
 	Leader              *LeaderHint `protobuf:"bytes,8,opt,name=leader,proto3" json:"leader,omitempty"`
-	// Not 0 if an open may carry an acquire (from feature level 5 on). Each open with `follows_unanswered` raises it.
+	// Not 0 if an open may carry an acquire. Each open with `follows_unanswered` raises it.
 	OpenIndex    uint64 `protobuf:"varint,9,opt,name=open_index,json=openIndex,proto3" json:"open_index,omitempty"`
-	FeatureLevel uint32 `protobuf:"varint,10,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // of the cluster, as far as this node has applied it; 0 from nodes before 0.6.0
+	FeatureLevel uint32 `protobuf:"varint,10,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // of the cluster, as far as this node has applied it; never 0
 }
 
 func (x *ServerHello) Reset() {
@@ -1789,9 +1789,9 @@ type OpenSessionRequest struct {
 	TtlMs   int64  `protobuf:"varint,2,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	GraceMs int64  `protobuf:"varint,3,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"` // disconnect grace; 0: off
 	OwnerId []byte `protobuf:"bytes,4,opt,name=owner_id,json=ownerId,proto3" json:"owner_id,omitempty"`  // shown to people, at most 256 bytes
-	// From feature level 4 on. If not 0, it takes the place of ttl_ms until an attach confirms the session.
+	// If not 0, it takes the place of ttl_ms until an attach confirms the session.
 	ConfirmWithinMs int64 `protobuf:"varint,5,opt,name=confirm_within_ms,json=confirmWithinMs,proto3" json:"confirm_within_ms,omitempty"`
-	// From feature level 5 on: the session's request with sequence 1, without `mutation`. Both take one commit.
+	// The session's request with sequence 1, without `mutation`. Both take one commit.
 	Acquire *AcquireRequest `protobuf:"bytes,6,opt,name=acquire,proto3,oneof" json:"acquire,omitempty"`
 	// With `acquire`: the value of this connection's ServerHello, or 0 if a late copy may count as a new attempt.
 	OpenIndex uint64 `protobuf:"varint,7,opt,name=open_index,json=openIndex,proto3" json:"open_index,omitempty"`
@@ -1976,9 +1976,9 @@ type AttachSessionRequest struct {
 
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	Nonce     []byte `protobuf:"bytes,2,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// From feature level 2 on: another process takes the session over. From then on only this nonce attaches to it.
+	// Another process takes the session over. From then on only this nonce attaches to it.
 	NewNonce []byte `protobuf:"bytes,3,opt,name=new_nonce,json=newNonce,proto3" json:"new_nonce,omitempty"`
-	// From feature level 4 on: this attach does not confirm the session. Ignored with new_nonce.
+	// This attach does not confirm the session. Ignored with new_nonce.
 	SkipsConfirmation bool `protobuf:"varint,4,opt,name=skips_confirmation,json=skipsConfirmation,proto3" json:"skips_confirmation,omitempty"`
 }
 
@@ -2246,7 +2246,7 @@ type KeepAliveRequest struct {
 	SessionId              uint64   `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	Transmission           uint64   `protobuf:"varint,2,opt,name=transmission,proto3" json:"transmission,omitempty"`                                                            // fresh for each frame sent; the reply credits only its own
 	AcknowledgedAcquireIds []uint64 `protobuf:"varint,3,rep,packed,name=acknowledged_acquire_ids,json=acknowledgedAcquireIds,proto3" json:"acknowledged_acquire_ids,omitempty"` // outcomes that the client has and the server may forget
-	// From feature level 6 on. The client may disconnect between two polls, so this connection's end makes nobody absent.
+	// The client may disconnect between two polls, so this connection's end makes nobody absent.
 	IsPolling bool `protobuf:"varint,4,opt,name=is_polling,json=isPolling,proto3" json:"is_polling,omitempty"`
 }
 
@@ -2379,10 +2379,10 @@ type CloseSessionRequest struct {
 	unknownFields protoimpl.UnknownFields
 
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// From feature level 5 on. With the session's nonce, the close needs no attach.
+	// With the session's nonce, the close needs no attach.
 	Nonce    []byte `protobuf:"bytes,2,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	IsUnused bool   `protobuf:"varint,3,opt,name=is_unused,json=isUnused,proto3" json:"is_unused,omitempty"` // as in ReleaseRequest, for all holds
-	// From feature level 6 on. The work was interrupted, so the next holder is told HOLD_END_UNKNOWN. Ignored with `is_unused`.
+	// The work was interrupted, so the next holder is told HOLD_END_UNKNOWN. Ignored with `is_unused`.
 	IsCutOff bool `protobuf:"varint,4,opt,name=is_cut_off,json=isCutOff,proto3" json:"is_cut_off,omitempty"`
 }
 
@@ -2501,7 +2501,7 @@ func (x *CloseSessionReply) GetWasLost() bool {
 	return false
 }
 
-// From feature level 5 on: reports that the session's client is dead, which shortens the disconnect grace. Needs no attach.
+// Reports that the session's client is dead, which shortens the disconnect grace. Needs no attach.
 type AbandonSessionRequest struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -2510,7 +2510,7 @@ type AbandonSessionRequest struct {
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	Nonce     []byte `protobuf:"bytes,2,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	GraceMs   int64  `protobuf:"varint,3,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"` // the session ends at most this long from now; 0: at once
-	// From feature level 6 on: the client's own deadline has passed, and its program has dropped all holds. The session expires
+	// The client's own deadline has passed, and its program has dropped all holds. The session expires
 	// now, even without a grace. `grace_ms` is ignored.
 	IsLost bool `protobuf:"varint,4,opt,name=is_lost,json=isLost,proto3" json:"is_lost,omitempty"`
 }
@@ -3030,10 +3030,9 @@ type AcquireRequest struct {
 	Name     []byte    `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Mode     LockMode  `protobuf:"varint,3,opt,name=mode,proto3,enum=lockd.internal.pb.LockMode" json:"mode,omitempty"`
 	// How long to wait in the queue: 0 not at all (try), -1 without limit, else milliseconds of cluster time.
-	WaitMs    int64 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
-	MaxHoldMs int64 `protobuf:"varint,5,opt,name=max_hold_ms,json=maxHoldMs,proto3" json:"max_hold_ms,omitempty"` // 0: no maximum
-	// From feature level 2 on:
-	Permits     uint64   `protobuf:"varint,6,opt,name=permits,proto3" json:"permits,omitempty"` // as in Claim
+	WaitMs      int64    `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	MaxHoldMs   int64    `protobuf:"varint,5,opt,name=max_hold_ms,json=maxHoldMs,proto3" json:"max_hold_ms,omitempty"` // 0: no maximum
+	Permits     uint64   `protobuf:"varint,6,opt,name=permits,proto3" json:"permits,omitempty"`                        // as in Claim
 	Of          uint64   `protobuf:"varint,7,opt,name=of,proto3" json:"of,omitempty"`
 	Also        []*Claim `protobuf:"bytes,8,rep,name=also,proto3" json:"also,omitempty"`                                      // further names: all are granted at once, or none
 	AtLeastMs   int64    `protobuf:"varint,9,opt,name=at_least_ms,json=atLeastMs,proto3" json:"at_least_ms,omitempty"`        // nobody else gets the lock before so long after the grant
@@ -3622,7 +3621,7 @@ type ReleaseRequest struct {
 	Mutation *Mutation `protobuf:"bytes,1,opt,name=mutation,proto3,oneof" json:"mutation,omitempty"`
 	Name     []byte    `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Token    uint64    `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
-	// From feature level 2 on. With an acquire id neither name nor token is needed.
+	// With an acquire id neither name nor token is needed.
 	AcquireId uint64 `protobuf:"varint,4,opt,name=acquire_id,json=acquireId,proto3" json:"acquire_id,omitempty"`
 	IsUnused  bool   `protobuf:"varint,5,opt,name=is_unused,json=isUnused,proto3" json:"is_unused,omitempty"` // nobody has worked under it: at_least_ms does not count
 }
@@ -3749,7 +3748,7 @@ func (x *ReleaseReply) GetResult() ReleaseResult {
 	return ReleaseResult_RELEASE_RESULT_UNSPECIFIED
 }
 
-// Replaces the value of a hold. From feature level 2 on.
+// Replaces the value of a hold.
 type SetValueRequest struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -4235,7 +4234,7 @@ type HoldRecord struct {
 	Value          []byte   `protobuf:"bytes,8,opt,name=value,proto3" json:"value,omitempty"`
 	IsClosed       bool     `protobuf:"varint,9,opt,name=is_closed,json=isClosed,proto3" json:"is_closed,omitempty"`        // it has ended, and nobody gets the name for a time
 	IsRevoked      bool     `protobuf:"varint,10,opt,name=is_revoked,json=isRevoked,proto3" json:"is_revoked,omitempty"`    // an operator has ended it, and its owner has not confirmed that yet
-	Of             uint64   `protobuf:"varint,11,opt,name=of,proto3" json:"of,omitempty"`                                   // the limit that the holder gave with `permits`; older nodes send 0
+	Of             uint64   `protobuf:"varint,11,opt,name=of,proto3" json:"of,omitempty"`                                   // the limit that the holder gave with `permits`
 	IsRestored     bool     `protobuf:"varint,12,opt,name=is_restored,json=isRestored,proto3" json:"is_restored,omitempty"` // a restore has ended its session, and it blocks the name until expiration_time; is_revoked is set too
 }
 
@@ -4480,11 +4479,11 @@ type LockRecord struct {
 	Mode           LockMode   `protobuf:"varint,7,opt,name=mode,proto3,enum=lockd.internal.pb.LockMode" json:"mode,omitempty"`
 	SessionId      uint64     `protobuf:"varint,8,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	Waiters        uint64     `protobuf:"varint,9,opt,name=waiters,proto3" json:"waiters,omitempty"`
-	// The fields above describe the first one, as an exclusive hold for those who know no others.
+	// The fields above describe the first one, as an exclusive hold whatever its mode.
 	Holds     []*HoldRecord `protobuf:"bytes,10,rep,name=holds,proto3" json:"holds,omitempty"` // the oldest ones
 	HoldCount uint64        `protobuf:"varint,11,opt,name=hold_count,json=holdCount,proto3" json:"hold_count,omitempty"`
 	Previous  HoldEnd       `protobuf:"varint,12,opt,name=previous,proto3,enum=lockd.internal.pb.HoldEnd" json:"previous,omitempty"`
-	IsDelayed bool          `protobuf:"varint,13,opt,name=is_delayed,json=isDelayed,proto3" json:"is_delayed,omitempty"` // all holds are closed or restored, also those not in `holds`; older nodes send false
+	IsDelayed bool          `protobuf:"varint,13,opt,name=is_delayed,json=isDelayed,proto3" json:"is_delayed,omitempty"` // all holds are closed or restored, also those not in `holds`
 }
 
 func (x *LockRecord) Reset() {
@@ -5092,7 +5091,7 @@ type SessionRecord struct {
 	Holds       uint64    `protobuf:"varint,6,opt,name=holds,proto3" json:"holds,omitempty"`
 	Waiters     uint64    `protobuf:"varint,7,opt,name=waiters,proto3" json:"waiters,omitempty"`
 	Epoch       uint64    `protobuf:"varint,8,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Principal   []byte    `protobuf:"bytes,45,opt,name=principal,proto3" json:"principal,omitempty"`                                   // empty from nodes up to version 0.2.0
+	Principal   []byte    `protobuf:"bytes,45,opt,name=principal,proto3" json:"principal,omitempty"`
 	Address     []byte    `protobuf:"bytes,46,opt,name=address,proto3" json:"address,omitempty"`                                       // of its connection; empty if it has none, or if the caller may not see it
 	Transport   Transport `protobuf:"varint,47,opt,name=transport,proto3,enum=lockd.internal.pb.Transport" json:"transport,omitempty"` // of its connection
 }
@@ -7168,12 +7167,11 @@ type ReadSnapshotRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	Index    uint64 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
-	Term     uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	Checksum uint32 `protobuf:"varint,3,opt,name=checksum,proto3" json:"checksum,omitempty"`
-	Offset   uint64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"` // at most the length of its content
-	// Below feature level 5, a read of the last chunk counts as a backup unless this is set.
-	WillConfirm bool `protobuf:"varint,5,opt,name=will_confirm,json=willConfirm,proto3" json:"will_confirm,omitempty"`
+	Index       uint64 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Term        uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Checksum    uint32 `protobuf:"varint,3,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	Offset      uint64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`                              // at most the length of its content
+	WillConfirm bool   `protobuf:"varint,5,opt,name=will_confirm,json=willConfirm,proto3" json:"will_confirm,omitempty"` // has no effect; clients of 0.8.0 set it
 	// Reads nothing, and reports that the backup is saved. The node need not keep the snapshot any more. A repeat is harmless.
 	IsSaved bool `protobuf:"varint,6,opt,name=is_saved,json=isSaved,proto3" json:"is_saved,omitempty"`
 }
@@ -7417,7 +7415,7 @@ func (x *RaiseFeatureLevelReply) GetHeldBackBy() []byte {
 	return nil
 }
 
-// Makes all later fencing tokens greater than `token`, from feature level 3 on. Only the leader does it; others answer NOT_LEADER.
+// Makes all later fencing tokens greater than `token`. Only the leader does it; others answer NOT_LEADER.
 // A repeat is harmless. The request always goes through the log, so with `token` 0 it reads the floor after every command that the
 // leader had accepted. INVALID_ARGUMENT: `token` is ahead of the leader's clock, so a restored cluster could grant lower tokens.
 type RaiseTokenFloorRequest struct {
@@ -7522,8 +7520,8 @@ func (x *RaiseTokenFloorReply) GetTokenFloor() uint64 {
 	return 0
 }
 
-// Ends a hold of somebody else, or opens a name that is closed for a time. Only the leader does it; others answer NOT_LEADER. From
-// feature level 2 on. Asking again with a token is harmless.
+// Ends a hold of somebody else, or opens a name that is closed for a time. Only the leader does it; others answer NOT_LEADER.
+// Asking again with a token is harmless.
 type UnlockRequest struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -8129,7 +8127,7 @@ type PolicyQuota struct {
 	Sessions uint64   `protobuf:"varint,2,opt,name=sessions,proto3" json:"sessions,omitempty"`
 	Locks    uint64   `protobuf:"varint,3,opt,name=locks,proto3" json:"locks,omitempty"`
 	Waiters  uint64   `protobuf:"varint,4,opt,name=waiters,proto3" json:"waiters,omitempty"`
-	// From feature level 3 on. Absent: no limit.
+	// Absent: no limit.
 	Connections  *uint64 `protobuf:"varint,40,opt,name=connections,proto3,oneof" json:"connections,omitempty"`
 	RequestsPerS *uint64 `protobuf:"varint,41,opt,name=requests_per_s,json=requestsPerS,proto3,oneof" json:"requests_per_s,omitempty"`
 	ValueBytes   *uint64 `protobuf:"varint,42,opt,name=value_bytes,json=valueBytes,proto3,oneof" json:"value_bytes,omitempty"`
@@ -8335,8 +8333,8 @@ func (x *Policy) GetTokens() []*PolicyToken {
 	return nil
 }
 
-// Linearizable; only the leader answers, others answer NOT_LEADER. INVALID_ARGUMENT: the policy is above 32 KiB or has a
-// limit of feature level 3, and only GetPolicyChunkRequest reads it.
+// Linearizable; only the leader answers, others answer NOT_LEADER. INVALID_ARGUMENT: the policy is above 32 KiB or has one of
+// the optional limits, and only GetPolicyChunkRequest reads it.
 type GetPolicyRequest struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -8437,7 +8435,7 @@ type SetPolicyRequest struct {
 	unknownFields protoimpl.UnknownFields
 
 	Policy *Policy `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"` // at most 32 KiB
-	// Instead of `policy`, from feature level 3 on: the chunks that StagePolicyRequest has staged. A repeat is harmless.
+	// Instead of `policy`: the chunks that StagePolicyRequest has staged. A repeat is harmless.
 	UploadId   uint64 `protobuf:"fixed64,40,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`
 	ChunkCount uint64 `protobuf:"varint,41,opt,name=chunk_count,json=chunkCount,proto3" json:"chunk_count,omitempty"`
 }
@@ -8782,7 +8780,7 @@ type PolicyOverride struct {
 
 	Policy   *Policy `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
 	FileHash uint64  `protobuf:"fixed64,2,opt,name=file_hash,json=fileHash,proto3" json:"file_hash,omitempty"` // not 0
-	// From feature level 3 on. If `chunk_count` is not 0, `policy` is one chunk of the upload `file_hash`. A `chunk_number` equal to
+	// If `chunk_count` is not 0, `policy` is one chunk of the upload `file_hash`. A `chunk_number` equal to
 	// `chunk_count` has no chunk, and puts the upload into force.
 	ChunkNumber uint64 `protobuf:"varint,40,opt,name=chunk_number,json=chunkNumber,proto3" json:"chunk_number,omitempty"`
 	ChunkCount  uint64 `protobuf:"varint,41,opt,name=chunk_count,json=chunkCount,proto3" json:"chunk_count,omitempty"`
