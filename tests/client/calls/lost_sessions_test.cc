@@ -199,7 +199,7 @@ TEST_F(GivingBack, DoesNotKeepAnIoContextRunning) {
   result.lock.Reset();
   EXPECT_TRUE(is_out_of_work());
   EXPECT_EQ(Acquire(client).status, AcquireStatus::kUnavailable);
-  cluster_.Advance(options_.session.operation_timeout);
+  cluster_.Advance(options_.session.operation_timeout.value_or(kDefaultTimeout));
   EXPECT_TRUE(is_out_of_work());
   EndOutage();
   EXPECT_TRUE(Acquire(client).granted());

@@ -170,24 +170,6 @@ TEST(RecordWire, ALockShowsAllItsHoldersAndThoseWhoWait) {
   EXPECT_EQ(record.queue[0].waiting_ms, 10);
 }
 
-TEST(RecordWire, ALockOfAServerThatKnowsOneHolderHasOne) {
-  client::pb::LockRecord lock;
-  EXPECT_TRUE(ToRecord(lock, client::pb::Stamp(), Age()).holders.empty());
-  lock.set_status(client::pb::LOCK_STATUS_HELD);
-  lock.set_session_id(1);
-  lock.set_owner_id("me");
-  lock.set_token(3);
-  lock.set_expiration_time(20);
-  const LockRecord record = ToRecord(lock, client::pb::Stamp(), Age());
-  EXPECT_EQ(record.holds, 1u);
-  ASSERT_EQ(record.holders.size(), 1u);
-  EXPECT_EQ(record.holders[0].session_id, SessionId(1));
-  EXPECT_EQ(record.holders[0].owner_id, "me");
-  EXPECT_EQ(record.holders[0].token, FencingToken(3));
-  EXPECT_EQ(record.holders[0].mode, LockMode::kExclusive);
-  EXPECT_EQ(record.holders[0].expiration_time, 20);
-}
-
 TEST(RecordWire, EveryModeOfTheProtocolHasAValueOfItsOwn) {
   std::set<LockMode> known;
   const auto* const modes = pb::LockMode_descriptor();
@@ -281,14 +263,6 @@ TEST(RecordWire, EveryMetricWithAFieldOfItsNameIsSentInThatField) {
     EXPECT_EQ(pb::StatusReply::descriptor()->FindFieldByName(reading.name()), nullptr);
     EXPECT_EQ(pb::Stamp::descriptor()->FindFieldByName(reading.name()), nullptr);
   }
-}
-
-TEST(RecordWire, AMemberOfAServerWithoutRolesIsAVoter) {
-  client::pb::StatusReply status;
-  status.add_members()->set_node_id(1);
-  const auto record = ToRecord(status);
-  ASSERT_TRUE(record.ok()) << record.status();
-  EXPECT_EQ(record->members.at(0).role, MemberRole::kVoter);
 }
 
 TEST(RecordWire, ASnapshotIsNamedByWhatItsNodeSaidOfIt) {

@@ -97,7 +97,7 @@ TEST_F(Rejoin, MovesWhatCannotBeRead) {
   MakeDirectory();
   for (const std::string& name : Names(data_ + "/wal")) {
     std::fstream file(data_ + "/wal/" + name, std::ios::in | std::ios::out | std::ios::binary);
-    file.seekp(20) << "damage";
+    for (const int head : {0, 4096}) file.seekp(head + 20) << "damage";
   }
   EXPECT_TRUE(OwnerOf(&disk_, data_).node_id.is_zero());
   const absl::StatusOr<MovedAside> moved = Move(3);
