@@ -79,6 +79,8 @@ class Simulation {
   void AfterTurn(const SimNode& node);
   // When the log has raised the feature level.
   void CheckFeatureLevel();
+  // The version before cannot go on in this cluster: it gets this one.
+  void PutUpToDate(SimNode& node) const;
   // Null: a client's, or another stranger's.
   [[nodiscard]] const SimNode* NodeAt(HostId host) const;
   [[nodiscard]] std::string DescribeAll() const;
@@ -458,6 +460,12 @@ void Simulation::CheckFeatureLevel() {
                 "LevelIsKnown: the cluster is at feature level ", level, ", node ", node->node_id(),
                 " knows levels up to ", node->feature_level_known());
   }
+}
+
+void Simulation::PutUpToDate(SimNode& node) const {
+  if (node.version() >= feature_level_) return;
+  node.SetVersion(kThisVersion);
+  node.Crash();
 }
 
 // ---- Restores
