@@ -38,15 +38,14 @@ std::vector<raft::Entry> DrawStoredEntries(const state::Bootstrap& bootstrap, in
                                   .ttl_ms = ttl_ms,
                                   .owner_id = "stored"})
             .value);
-    append(state::Acquire{
-        .mutation = {.session = session.session,
-                     .epoch = session.epoch,
-                     .sequence = Sequence(1),
-                     .acknowledged_through = {},
-                     .acknowledged_acquires = {}},
-        .name = absl::StrCat("stored/", random->Below(3)),
-        .spec = {},
-        .wait_ms = state::kWaitForever});
+    append(state::Acquire{.mutation = {.session = session.session,
+                                       .epoch = session.epoch,
+                                       .sequence = Sequence(1),
+                                       .acknowledged_through = {},
+                                       .acknowledged_acquires = {}},
+                          .name = absl::StrCat("stored/", random->Below(3)),
+                          .spec = {},
+                          .wait_ms = state::kWaitForever});
   }
   return entries;
 }
