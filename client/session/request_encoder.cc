@@ -1,10 +1,6 @@
 #include "client/session/request_encoder.h"
 
-#include <google/protobuf/io/coded_stream.h>
 #include <algorithm>
-
-#include <array>
-#include <cstring>
 
 #include <lockd/options.h>
 #include "client/session/operations/request_window.h"
@@ -44,53 +40,6 @@ void Fill(const MutationHead& head, pb::Mutation* mutation) {
   mutation->clear_acknowledged_acquire_ids();
   MoveAcknowledgements(head.acknowledgements, mutation->mutable_acknowledged_acquire_ids());
 }
-
-// Writes a plain acquire or release, in half the time that filling and serialising a message takes.
-// The bytes are the same if the fields are written in the order of their numbers.
-class PlainRequest {
- public:
-  [[nodiscard]] static bool Fits(const MutationHead& head, absl::string_view name) {
-    const bool acknowledges = head.acknowledgements != nullptr && !head.acknowledgements->empty();
-    return !acknowledges && !name.empty() && name.size() <= kLockNameBytesMax;
-  }
-
-  // Both requests begin with these two fields.
-  PlainRequest(const MutationHead& head, absl::string_view name) {
-    Varint(pb::AcquireRequest::kMutationFieldNumber << 3 | kLengthDelimited);
-    uint8_t* const length = end_++;  // one byte, because three numbers take at most 33
-    Number(pb::Mutation::kSessionIdFieldNumber, head.session.value());
-    Number(pb::Mutation::kSequenceFieldNumber, head.sequence.value());
-    Number(pb::Mutation::kAcknowledgedThroughFieldNumber, head.acknowledged_through.value());
-    *length = static_cast<uint8_t>(end_ - length - 1);
-    Varint(pb::AcquireRequest::kNameFieldNumber << 3 | kLengthDelimited);
-    Varint(name.size());
-    std::memcpy(end_, name.data(), name.size());
-    end_ += name.size();
-  }
-  PlainRequest(const PlainRequest&) = delete;
-  PlainRequest& operator=(const PlainRequest&) = delete;
-
-  // There is room for three of these.
-  void Number(uint32_t field, uint64_t value) {
-    if (value == 0) return;
-    Varint(field << 3);
-    Varint(value);
-  }
-  [[nodiscard]] absl::string_view bytes() const {
-    return {reinterpret_cast<const char*>(bytes_.data()),
-            static_cast<size_t>(end_ - bytes_.data())};
-  }
-
- private:
-  static constexpr uint32_t kLengthDelimited = 2;
-
-  void Varint(uint64_t value) {
-    end_ = google::protobuf::io::CodedOutputStream::WriteVarint64ToArray(value, end_);
-  }
-
-  std::array<uint8_t, kLockNameBytesMax + 80> bytes_;
-  uint8_t* end_ = bytes_.data();
-};
 
 }  // namespace
 
@@ -207,32 +156,15 @@ void FillAsked(const AcquireSpec& asked, pb::AcquireRequest* wire) {
 
 void RequestEncoder::Acquire(std::string& to, const MutationHead& head, const AcquireSpec& asked,
                              std::chrono::milliseconds wait, Sequence converts) {
-  const int64_t wait_ms = WaitMsOf(wait);
-  if (asked.is_plain() && asked.trace_id.empty() && converts.is_zero() &&
-      PlainRequest::Fits(head, asked.name)) {
-    PlainRequest request(head, asked.name);
-    request.Number(pb::AcquireRequest::kModeFieldNumber, pb::LOCK_MODE_EXCLUSIVE);
-    request.Number(pb::AcquireRequest::kWaitMsFieldNumber, static_cast<uint64_t>(wait_ms));
-    request.Number(pb::AcquireRequest::kMaxHoldMsFieldNumber,
-                   static_cast<uint64_t>(asked.options.max_hold.count()));
-    AppendFrame(to, Header(Opcode::kAcquire, head), request.bytes());
-    return;
-  }
   Fill(head, acquire_.mutable_mutation());
   FillAsked(asked, &acquire_);
-  acquire_.set_wait_ms(wait_ms);
+  acquire_.set_wait_ms(WaitMsOf(wait));
   acquire_.set_converts_acquire_id(converts.value());
   AppendFrame(to, Header(Opcode::kAcquire, head), acquire_);
 }
 
 void RequestEncoder::Release(std::string& to, const MutationHead& head, absl::string_view name,
                              FencingToken token) {
-  if (PlainRequest::Fits(head, name)) {
-    PlainRequest request(head, name);
-    request.Number(pb::ReleaseRequest::kTokenFieldNumber, token.value());
-    AppendFrame(to, Header(Opcode::kRelease, head), request.bytes());
-    return;
-  }
   Fill(head, release_.mutable_mutation());
   release_.set_name(name.data(), name.size());
   release_.set_token(token.value());

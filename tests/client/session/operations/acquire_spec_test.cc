@@ -210,24 +210,6 @@ TEST(RequestEncoder, APlainRequestHasOnlyItsOwnFields) {
   EXPECT_EQ(bytes, expected);
 }
 
-TEST(RequestEncoder, TheLargestPlainRequestIsWhatProtobufWrites) {
-  const MutationHead head{.session = SessionId(kIdMax),
-                          .sequence = Sequence(kIdMax),
-                          .acknowledged_through = Sequence(kIdMax - 1)};
-  const AcquireSpec spec =
-      MakeAcquireSpec(std::string(kLockNameBytesMax, 'n'), {.max_hold = kWaitWithoutLimit});
-  std::string bytes;
-  RequestEncoder().Acquire(bytes, head, spec, kWaitWithoutLimit);
-
-  pb::AcquireRequest expected;
-  FillAsked(spec, &expected);
-  expected.set_wait_ms(-1);
-  expected.mutable_mutation()->set_session_id(kIdMax);
-  expected.mutable_mutation()->set_sequence(kIdMax);
-  expected.mutable_mutation()->set_acknowledged_through(kIdMax - 1);
-  EXPECT_EQ(bytes.substr(kFrameHeaderBytes), expected.SerializeAsString());
-}
-
 TEST(RequestEncoder, SendsAllThatWasAskedFor) {
   RequestEncoder encoder;
   std::string bytes;
