@@ -221,8 +221,7 @@ func parseCertificate(files [][]byte) (any, error) {
 var (
 	// ASCII text in UTF-8, UTF-16LE or UTF-16BE. In any other file, dropping bytes could
 	// leave a different token.
-	asciiText   = regexp.MustCompile(`^((\xEF\xBB\xBF)?[\t-\r -~]*|(\xFF\xFE)?([\t-\r -~]\x00)*|(\xFE\xFF)?(\x00[\t-\r -~])*)$`)
-	accessToken = regexp.MustCompile(`^[ -~]{16,256}$`)
+	asciiText = regexp.MustCompile(`^((\xEF\xBB\xBF)?[\t-\r -~]*|(\xFF\xFE)?([\t-\r -~]\x00)*|(\xFE\xFF)?(\x00[\t-\r -~])*)$`)
 	// Windows PowerShell writes UTF-16.
 	zerosAndMarks = strings.NewReplacer("\x00", "", "\xEF\xBB\xBF", "", "\xFE", "", "\xFF", "")
 )
@@ -233,8 +232,8 @@ func parseToken(files [][]byte) (any, error) {
 		latin1[i] = rune(each)
 	}
 	token := strings.TrimSpace(zerosAndMarks.Replace(string(files[0])))
-	if !asciiText.MatchString(string(latin1)) || !accessToken.MatchString(token) {
-		return nil, errors.New("an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16")
+	if !asciiText.MatchString(string(latin1)) || len(token) < 16 || len(token) > 256 {
+		return nil, errors.New("an access token has 16 to 256 ASCII characters, saved as UTF-8 or UTF-16")
 	}
 	return []byte(token), nil
 }

@@ -58,7 +58,7 @@ function withVariables(options, log) {
 function parseToken(bytes) {
   const text = bytes.toString("latin1");
   const token = text.replace(/[\0\xef\xbb\xbf\xfe\xff]/g, "").trim(); // Windows PowerShell writes UTF-16.
-  check(ASCII_TEXT.test(text) && /^[ -~]{16,256}$/.test(token), "an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16");
+  check(ASCII_TEXT.test(text) && /^[\t -~]{16,256}$/.test(token), "an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16");
   return token;
 }
 

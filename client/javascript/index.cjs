@@ -981,7 +981,7 @@ function withVariables(options, log) {
 function parseToken(bytes) {
   const text2 = bytes.toString("latin1");
   const token = text2.replace(/[\0\xef\xbb\xbf\xfe\xff]/g, "").trim();
-  check(ASCII_TEXT.test(text2) && /^[ -~]{16,256}$/.test(token), "an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16");
+  check(ASCII_TEXT.test(text2) && /^[\t -~]{16,256}$/.test(token), "an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16");
   return token;
 }
 function checkSecretPath(option, path) {

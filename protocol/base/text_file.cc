@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
@@ -38,9 +39,23 @@ absl::StatusOr<std::string> Utf8Text(absl::string_view path, absl::string_view b
   return text;
 }
 
-std::string AsciiText(absl::string_view bytes) {
-  return absl::StrReplaceAll(
+std::optional<std::string> AsciiText(absl::string_view bytes) {
+  std::string text = absl::StrReplaceAll(
       bytes, {{absl::string_view("\0", 1), ""}, {"\xFE", ""}, {"\xFF", ""}, {kByteOrderMark, ""}});
+  // Dropping bytes from any other file could leave ASCII too: U+4E00 in UTF-16 is a zero and an N.
+  std::string little_endian;
+  std::string big_endian;
+  for (const char letter : text) {
+    if (!absl::ascii_isascii(static_cast<unsigned char>(letter))) return std::nullopt;
+    little_endian += {letter, '\0'};
+    big_endian += {'\0', letter};
+  }
+  if (absl::StripPrefix(bytes, kByteOrderMark) == text ||
+      absl::StripPrefix(bytes, "\xFF\xFE") == little_endian ||
+      absl::StripPrefix(bytes, "\xFE\xFF") == big_endian) {
+    return text;
+  }
+  return std::nullopt;
 }
 
 absl::StatusOr<std::string> ReadSmallFile(absl::string_view kind, const std::string& path,

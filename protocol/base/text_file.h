@@ -5,6 +5,7 @@
 #define LOCKD_PROTOCOL_BASE_TEXT_FILE_H_
 
 #include <cstddef>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -23,8 +24,8 @@ namespace lockd {
 // Returns the text of the file `path` with "\n" line endings and without a leading byte order mark.
 // If it is not UTF-8, the error names the first such line.
 [[nodiscard]] absl::StatusOr<std::string> Utf8Text(absl::string_view path, absl::string_view bytes);
-// Returns ASCII text that was saved as UTF-8 or UTF-16, without zero bytes and byte order marks.
-[[nodiscard]] std::string AsciiText(absl::string_view bytes);
+// Returns ASCII text that was saved as UTF-8 or UTF-16, or nullopt if `bytes` are anything else.
+[[nodiscard]] std::optional<std::string> AsciiText(absl::string_view bytes);
 
 inline constexpr absl::string_view kByteOrderMark = "\xEF\xBB\xBF";
 

@@ -79,7 +79,7 @@ def generated_cases(folder: Path, other_ca: bytes, token: str) -> list[Case]:
             "CERTIFICATE": (folder / "shop.crt").read_bytes(), "KEY": (folder / "shop.key").read_bytes()}),
 
         Case("a token with an umlaut", with_token(f"{token}\u00fc".encode()), "ASCII"),
-        Case("a token of two lines", with_token(2 * line.encode()), "ASCII"),
+        Case("a token of two lines", with_token(2 * line.encode()), "unknown|not know|not list", in_handshake=True),
         # Without their zeros and the bytes of byte order marks, these three files would be printable.
         Case("a token with a Latin-1 letter", with_token(token.encode() + b"\xff"), "ASCII"),
         Case("a token with an ideograph in UTF-16", with_token(f"{token}\u4e00".encode("utf-16")), "ASCII"),

@@ -137,6 +137,6 @@ def _token_versions(file: File | None) -> Versions:
 
 def _parse_token(file: File, data: bytes) -> bytes:
     token = data.translate(None, b"\0\xef\xbb\xbf\xfe\xff").strip()  # Windows PowerShell writes UTF-16.
-    if not re.fullmatch(_ASCII_TEXT, data) or not re.fullmatch(rb"[ -~]{16,256}", token):
-        raise ValueError(f"cannot load token_file {file}: an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16")
+    if not re.fullmatch(_ASCII_TEXT, data) or not 16 <= len(token) <= 256:
+        raise ValueError(f"cannot load token_file {file}: an access token has 16 to 256 ASCII characters, saved as UTF-8 or UTF-16")
     return token

@@ -72,7 +72,7 @@ absl::StatusOr<LeaseRecord> ReadLeaseFile(const std::string& path) {
   }
   const absl::StatusOr<std::string> bytes = ReadSmallFile("lease file", path);
   if (!bytes.ok()) return bytes.status();
-  const std::string text = AsciiText(*bytes);
+  const std::string text = AsciiText(*bytes).value_or(*bytes);
   const absl::string_view line = absl::StripAsciiWhitespace(text);
   if (!line.empty() && !absl::StartsWith(line, kLeasePrefix) && !LooksLikeHandle(line)) {
     return absl::InvalidArgumentError(absl::StrCat(

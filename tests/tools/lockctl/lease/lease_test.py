@@ -121,8 +121,8 @@ class LeaseTest(LockctlTest):
         self.assertEqual((lock["token"], lock["owner_id"], lock["holders"][0]["value"]), (token, "job-7", "v"))
         self.assertEqual(self.read("sessions")[0]["grace_ms"], 0)
         self.assertGreater(self.read("sessions")[0]["remaining_ms"], 300_000)
-        self.ends(124, "acquire", "a", "--try", file="lease2", says="held by job-7")
-        self.ends(2, "acquire", "b", says=f"still has a live lease on a (token {token})")
+        self.ends(124, "acquire", "a", "--try", "--ttl=10m", file="lease2", says="held by job-7")
+        self.ends(2, "acquire", "b", "--ttl=10m", says=f"still has a live lease on a (token {token})")
         self.copy()
         renewed = self.ends(0, "renew", file="copy")
         self.assertEqual((renewed.stdout, renewed.stderr), ("", ""))
@@ -317,10 +317,13 @@ class LeaseTest(LockctlTest):
     def test_an_unusable_path_is_refused_before_the_lock_is_requested(self):
         folder = self.use().folder
         (folder / "notes").write_text("precious")
+        (folder / "zeros").write_bytes(bytes(4096))
+        (folder / "erased").write_bytes(b"\xff" * 4096)
         (folder / "link").symlink_to("target")
         os.mkfifo(folder / "pipe")
         index = self.read("get", "a")["applied_index"]
-        for file, says in (("notes", "not a lease file"), ("link", "symbolic link"), (".", "directory"), ("pipe", "pipe"),
+        for file, says in (("notes", "not a lease file"), ("zeros", "not a lease file"), ("erased", "not a lease file"),
+                           ("link", "symbolic link"), (".", "directory"), ("pipe", "pipe"),
                            ("no/lease", "No such file"), ("notes/lease", "Not a directory"), ("x" * 300, "too long"),
                            ("", "lease-file"), ("-", "path of a file"), ("lockd-lease:lockd1.abc", "not its content")):
             self.ends(2, "acquire", "a", "--try", file=file, says=says)

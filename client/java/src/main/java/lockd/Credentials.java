@@ -141,8 +141,8 @@ final class Credentials {
     String text = read(sources.tokenFile, previous);
     if (text == null) return null;
     String token = text.replaceAll("[\0\\xEF\\xBB\\xBF\\xFE\\xFF]", "").strip(); // Windows PowerShell writes UTF-16.
-    if (!text.matches(ASCII_TEXT) || !token.matches("[ -~]{16,256}")) {
-      throw new IOException("an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16");
+    if (!text.matches(ASCII_TEXT) || token.length() < 16 || token.length() > 256) {
+      throw new IOException("an access token has 16 to 256 ASCII characters, saved as UTF-8 or UTF-16");
     }
     return token;
   }
