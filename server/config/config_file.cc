@@ -207,7 +207,8 @@ class ConfigReader {
     constexpr absl::string_view kNoBreakSpace = "\xC2\xA0";
     const auto begins = [text](absl::string_view sign) { return absl::StartsWith(text, sign); };
     constexpr absl::string_view kSigns[] = {"“", "”", "„", "‘", "’", kNoBreakSpace, kByteOrderMark};
-    if (std::ranges::none_of(kSigns, begins) && !absl::EndsWith(text, kNoBreakSpace)) {
+    if (std::ranges::none_of(kSigns, begins) && !absl::EndsWith(text, kNoBreakSpace) &&
+        !absl::EndsWith(text, kByteOrderMark)) {
       return absl::OkStatus();
     }
     return Wrong(

@@ -74,7 +74,7 @@ TEST(ConfigText, RefusesPastedSignsThatWouldChangeAValue) {
   for (const char* const line :
        {"data-dir = “/srv”", "data-dir = ‘/srv’", "data-dir = „/srv“", "peers = [”1=a:1”]",
         "data-dir = /srv\xC2\xA0", "data-dir =\xC2\xA0/srv", "data-dir\xC2\xA0= /srv",
-        "\xC2\xA0# a comment", "\xEF\xBB\xBFnode-id = 1"}) {
+        "\xC2\xA0# a comment", "\xEF\xBB\xBFnode-id = 1", "data-dir = /srv\xEF\xBB\xBF"}) {
     EXPECT_THAT(Read(absl::StrCat("\n", line)), StartsWith("f:2: this line has a curly quote"))
         << line;
   }
@@ -269,7 +269,7 @@ TEST_F(ConfigFile, ErrorsQuoteNoSecret) {
 
 TEST_F(ConfigFile, SaysWhatIsHardlyMeant) {
   EXPECT_THAT(Parse("# node-id = 3\n").warnings, ElementsAre(HasSubstr("contains no settings")));
-  // The first line wins, as in the released version.
+  // The first line wins.
   const ParsedCommandLine twice = Parse("node-id = 3\nheartbeat = 40ms\nnode-id = 4\n");
   ASSERT_TRUE(twice.run) << twice.text;
   EXPECT_EQ(twice.config.node_id, NodeId(3));
