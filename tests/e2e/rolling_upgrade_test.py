@@ -248,12 +248,21 @@ class LowLevelTest(unittest.TestCase):
         cluster.restart_without_limit(node, NEW)
         status, message = cluster.problem(node, "peer_rejected")
         self.assertEqual(status, 503)
-        self.assertIn("without --feature-level-max", message)
+        self.assertRegex(message, f"first reinstall the previous version on node {node + 1}; then .* without --feature-level-max")
         self.assertIn("without --feature-level-max", cluster.problem((node + 1) % 3, "peer_rejected")[1])
         cluster.ask("lock", "a", "--", "true")
         cluster.restart_without_limit(node, OLD)
         cluster.leader()
         self.assertEqual(cluster.levels(), {5})
+        for other in {0, 1, 2} - {node}:
+            cluster.stop(other)
+            cluster.ask("lock", "a", "--", "true")
+            cluster.limits[other] = []
+            cluster.start(other)
+            cluster.leader()
+        self.assertTrue(eventually(lambda: cluster.lockctl("raise-feature-level").returncode == 0))
+        cluster.restart_without_limit(node, NEW)
+        self.assertTrue(eventually(lambda: cluster.lockctl("health").returncode == 0))
 
     def test_a_follower_keeps_the_leases_and_asks_for_the_raise(self):
         cluster = self.start_unraised(3)

@@ -208,8 +208,9 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
     Refuse(id, pb::ERROR_CODE_PROTOCOL,
            absl::StrCat("node ", claim.node_id, " supports only feature level ",
                         claim.feature_level_max, ", but node ", options_.node_id, " needs level ",
-                        options_.feature_level_min, "; restart node ", claim.node_id,
-                        " without --feature-level-max, or upgrade it"));
+                        options_.feature_level_min, "; if the cluster is below that level, first ",
+                        "reinstall the previous version on node ", options_.node_id,
+                        "; then restart node ", claim.node_id, " without --feature-level-max"));
     return;
   }
   const Verdict verdict = formation_.OnHello(claim);
