@@ -211,7 +211,7 @@ void AddClientFlags(CLI::App& app, ClientOptions* options) {
           })
       ->group(kConnectionGroup);
   app.add_flag("--standby", options->standby_connections,
-               "keep the session connected to all endpoints, so that a failover needs no handshake")
+               "keep the session connected to all nodes, so that a failover needs no handshake")
       ->group(kConnectionGroup);
   // Many type it so. A command can have a flag of that name itself.
   if (app.get_option_no_throw("--endpoint") == nullptr) {

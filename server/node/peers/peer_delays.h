@@ -45,7 +45,7 @@ class PeerDelays {
   // Returns a probe with the timestamps and the sync time.
   [[nodiscard]] pb::PeerProbe ProbeFor(NodeId peer) const;
 
-  // These return null or nullopt for a peer that is silent, or too old to send probes.
+  // These return null or nullopt for a peer that is silent.
   [[nodiscard]] const pb::PeerProbe* LastProbeOf(NodeId peer) const;
   [[nodiscard]] std::optional<int64_t> RoundTripMs(NodeId node) const;
   [[nodiscard]] std::optional<int64_t> MedianRoundTripMs(NodeId node) const;

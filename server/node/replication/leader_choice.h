@@ -92,7 +92,7 @@ class LeaderChoice {
   // Nodes that share a certificate see it expire at different times, because their clocks differ.
   static constexpr uint32_t kSuccessorSecondsMin = 60;
 
-  // Returns nullopt for a peer that is silent, has no TLS, or is too old to report it.
+  // Returns nullopt for a peer that is silent or has no TLS.
   [[nodiscard]] std::optional<uint32_t> CertificateSecondsOf(NodeId peer) const;
   [[nodiscard]] bool IsClearlyWorse(const Fitness& a, const Fitness& b) const;
   [[nodiscard]] Fitness::Handicap OwnHandicap(bool has_slow_disk) const;

@@ -149,7 +149,7 @@ void FillHold(const state::HoldView& view, pb::HoldRecord* record) {
 }
 
 // All but the records of its holds.
-void FillOldFields(const state::LockView& view, pb::LockRecord* record) {
+void FillSummary(const state::LockView& view, pb::LockRecord* record) {
   record->set_lock_id(view.name);
   record->set_waiters(view.waiters);
   record->set_previous(WireOf(view.previous));
@@ -431,7 +431,7 @@ pb::EndSessionResult WireOf(state::EndSessionResult::Kind kind) {
 }
 
 void FillLock(const state::LockView& view, size_t holds_bytes_max, pb::LockRecord* record) {
-  FillOldFields(view, record);
+  FillSummary(view, record);
   if (!view.held || !AddHold(view, &holds_bytes_max, record)) return;
   for (const state::HoldView& other : view.others) {
     if (!AddHold(other, &holds_bytes_max, record)) return;
@@ -439,7 +439,7 @@ void FillLock(const state::LockView& view, size_t holds_bytes_max, pb::LockRecor
 }
 
 void FillListedLock(const state::LockView& view, pb::LockRecord* record) {
-  FillOldFields(view, record);
+  FillSummary(view, record);
   if (view.held) FillHold(view, record->add_holds());
 }
 
