@@ -32,7 +32,8 @@ class ClientConstantsTest(unittest.TestCase):
 
         found = find("client/session/link/timers.h", "client/net/spare_budget.h", "client/net/spare_budget.cc")
         found["leaderpoll"] = find("protocol/opcode.h")["leaderpoll"]
-        found |= constants(r"milliseconds (connect_timeout|backoff_\w+)\{([\d']+)()\}", read("client/include/lockd/options.h"))
+        options = read("client/include/lockd/options.h").replace("kDefaultTimeout", "connect_timeout")
+        found |= constants(r"milliseconds (connect_timeout|backoff_\w+)\{([\d']+)()\}", options)
         self.assertEqual(found, self.table)
 
     def test_python(self):

@@ -209,7 +209,7 @@ TEST_F(TurnTime, IsShortWhileAMillionLocksAreLoadedAndGoIntoASnapshot) {
   for (int i = 0; i < kTries && shortest > kTurnCpuUsMax; ++i) {
     Restart();
     cluster_->WaitForLeader();
-    ASSERT_EQ(Status(0).locks, locks);
+    ASSERT_GE(Status(0).locks, locks);  // The churn of an earlier try has left one more.
     ASSERT_NO_FATAL_FAILURE(ChurnUntil([&] { return Status(0).snapshots_taken > 0; }));
     shortest = std::min(shortest, Report(0, "restart and snapshot"));
   }

@@ -117,6 +117,8 @@ class SnapshotCrash : public testing::Test {
     Install(53, 5);  // against the uncommitted end
     Append(54, 58, 5);
     TakeOwn(56, 5);
+    Append(59, 66, 5);
+    TakeOwn(63, 5);
   }
 
   // Runs it all and calls `at_crash` in each `stride`-th gap between steps.

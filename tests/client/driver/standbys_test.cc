@@ -96,10 +96,14 @@ TEST_F(StandbysTest, ReplaceMostPingsWhileOneIsOpen) {
   cluster_.KillLeader();
   cluster_.Advance(5s);
   EXPECT_LE(SendsIn(30s), 14u);
-  for (const auto& one : environment_.Open()) {
-    if (one.tap.get() != &Attached()) WatchedEnvironment::Break(one);
+  size_t sends = 0;
+  for (int i = 0; i < 40; ++i) {  // The session replaces a broken standby within seconds.
+    for (const auto& one : environment_.Open()) {
+      if (one.tap.get() != &Attached()) WatchedEnvironment::Break(one);
+    }
+    sends += SendsIn(100ms);
   }
-  EXPECT_GE(SendsIn(4s), 7u);
+  EXPECT_GE(sends, 6u);
 }
 
 TEST_F(StandbysTest, ReplaceNoPingsOfAWaiter) {

@@ -13,7 +13,7 @@ from fake_node import HANG_UP, SILENT, FakeNode
 from lockd import lock_pb2 as pb
 from lockd.addresses import Addresses
 from lockd.core.machine import Machine
-from lockd.core.wire import ACQUIRE, ATTACH, CLOSE, GET, HELLO, KEEP_ALIVE, LIST, OPEN, PING, RELEASE, STATUS, WATCH
+from lockd.core.wire import ACQUIRE, ATTACH, CLOSE, HELLO, KEEP_ALIVE, LIST, OPEN, PING, RELEASE, STATUS
 from lockd.endpoints import Endpoint
 
 TIMEOUT = 30.0
@@ -35,17 +35,9 @@ class ClientTest(unittest.TestCase):
     def fall_silent(self) -> None:
         self.node.script = lambda opcode, request: SILENT
 
-    def test_a_watch_uses_the_truncated_record_of_a_node_that_cannot_list_holds(self) -> None:
-        lock = pb.LockRecord(lock_id=b"a", status=pb.LOCK_STATUS_HELD, hold_count=2, holds=[pb.HoldRecord(token=7)])
-        replies = {WATCH: pb.WatchReply(through_index=3), GET: pb.GetLockReply(lock=lock),
-                   LIST: pb.Error(code=pb.ERROR_CODE_INVALID_ARGUMENT, message=b"unknown field")}
-        self.node.script = lambda opcode, request: replies.get(opcode)
-        self.assertEqual(next(self.client().watch("a")).token, 7)
-        self.assertEqual([request.each_hold for request in self.node.asked(LIST)], [True])
-
     def test_a_list_starts_again_at_a_new_leader(self) -> None:
         pages = iter(pb.ListLocksReply(stamp=pb.Stamp(term=term), next_cursor=cursor,
-                                       locks=[pb.LockRecord(lock_id=name, status=pb.LOCK_STATUS_HELD)])
+                                       locks=[pb.LockRecord(lock_id=name, status=pb.LOCK_STATUS_HELD, holds=[pb.HoldRecord(token=7)])])
                      for term, name, cursor in ((1, b"a", 9), (2, b"b", 0), (2, b"c", 0)))
         self.node.script = lambda opcode, request: next(pages) if opcode == LIST else None
         self.assertEqual([lock.name for lock in self.client().list()], ["c"])

@@ -80,6 +80,7 @@ TEST(LockctlRender, ANodeShowsTheSpaceOfItsDisk) {
   status.metrics = {{"disk_free_bytes", 99u << 20}};
   status.node_id = NodeId(2);
   status.disk_is_low = true;
+  status.problems = {{"disk_low", "disk space is low"}};
   const cli::NodeReport report{"127.0.0.1:7430", NodeId(2), status};
   EXPECT_EQ(ToJson(report)["disk_free_bytes"], 99u << 20);
   EXPECT_EQ(ToJson(report)["disk_is_low"], true);
@@ -179,7 +180,11 @@ TEST(LockctlRender, AnUnreachableNodeShowsItsAddressAndTheError) {
 
 // N-08
 TEST(LockctlRender, TextShowsTheTokenAndNoRawBytes) {
-  const std::string text = ToText(HeldLock());
+  LockRecord lock = HeldLock();
+  HoldRecord& hold = lock.holders.emplace_back();
+  hold.token = lock.token;
+  hold.timestamp = lock.timestamp;
+  const std::string text = ToText(lock);
   EXPECT_THAT(text, HasSubstr("9007199254740993"));
   EXPECT_THAT(text, HasSubstr(R"(a\x0a\xff)"));
   EXPECT_THAT(text, HasSubstr("2023-11-14T22:13:20.123Z"));

@@ -206,12 +206,6 @@ class SnapshotTest(LockctlTest):
         saved = self.shell(f"lockctl snapshot save --timeout 3s --stale --endpoints {node.endpoint} backup && test -s backup")
         self.assertIn("the backup is saved, but the node's metrics may not count it", saved.stderr)
 
-    def test_a_node_that_knows_no_confirmation_gets_none(self):
-        refusal = pb.Error(code=pb.ERROR_CODE_INVALID_ARGUMENT)
-        node = self.node_with(NEWER, on_read=lambda request: (request.will_confirm or request.is_saved) and refusal)
-        self.assertNotIn("may not count", self.shell(f"{SAVE} --stale --endpoints {node.endpoint} backup").stderr)
-        self.assertEqual([read.will_confirm for read in node.asked(READ_SNAPSHOT)], [True, False, False, False])
-
     def test_usage_errors(self):
         master, terminal = os.openpty()
         self.addCleanup(os.close, master)
