@@ -41,6 +41,10 @@ class Ledgers {
     disks_.SnapshotsKept(node, kept);
   }
   void OnRestored(NodeId node, const raft::LogBase& base) { disks_.Restored(node, base); }
+  // The entry is part of the stored log that the cluster starts from.
+  void OnStored(const raft::Entry& entry) {
+    clocks_.Stamped(entry.index, entry.term, scheduler_->now());
+  }
   void AfterTurn(const SimNode& node);
   // An entry is seen to be committed for the first time, by the node whose turn it was; ascending.
   void OnCommitted(const raft::Entry& entry);

@@ -414,7 +414,7 @@ void Simulation::Form() {
 // One member stays down, and the others crash around the time of the raise.
 void Simulation::StartFromStoredLog() {
   Random random(options_.seed);
-  StoreOldLog(nodes_, swarm_, &random);
+  for (const raft::Entry& entry : StoreOldLog(nodes_, swarm_, &random)) ledgers().OnStored(entry);
   std::vector<SimNode*> running;
   const size_t down = random.Below(swarm_.nodes);
   for (size_t i = 0; i < swarm_.nodes; ++i) {

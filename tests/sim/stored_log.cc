@@ -52,8 +52,8 @@ std::vector<raft::Entry> DrawStoredEntries(const state::Bootstrap& bootstrap, in
 
 }  // namespace
 
-void StoreOldLog(const std::vector<std::unique_ptr<SimNode>>& nodes, const Swarm& swarm,
-                 Random* random) {
+std::vector<raft::Entry> StoreOldLog(const std::vector<std::unique_ptr<SimNode>>& nodes,
+                                     const Swarm& swarm, Random* random) {
   state::Bootstrap bootstrap{.cluster_id = ClusterId(random->Next() >> 1 | 1),
                              .feature_level = swarm.stored_level,
                              .settings = {.cleanup_holds_max = swarm.cleanup_holds_max},
@@ -64,7 +64,7 @@ void StoreOldLog(const std::vector<std::unique_ptr<SimNode>>& nodes, const Swarm
                                  .client_address = absl::StrCat("node-", id, ":7420"),
                                  .incarnation = Incarnation(random->Next() >> 1 | 1)});
   }
-  const std::vector<raft::Entry> entries = DrawStoredEntries(bootstrap, swarm.ttl_ms, random);
+  std::vector<raft::Entry> entries = DrawStoredEntries(bootstrap, swarm.ttl_ms, random);
   for (size_t i = 0; i < swarm.nodes; ++i) {
     std::vector<storage::LogWrite> writes(random->Between(1, entries.size()));
     for (size_t k = 0; k < writes.size(); ++k) writes[k].entries = {entries[k]};
@@ -72,6 +72,7 @@ void StoreOldLog(const std::vector<std::unique_ptr<SimNode>>& nodes, const Swarm
     writes[0].cluster_id = bootstrap.cluster_id;
     nodes[i]->StoreInFormat2(bootstrap.members[i].incarnation, writes);
   }
+  return entries;
 }
 
 }  // namespace lockd::sim

@@ -15,8 +15,9 @@
 namespace lockd::sim {
 
 // Writes such a log to the disks of the initial members, which have not been started yet.
-void StoreOldLog(const std::vector<std::unique_ptr<SimNode>>& nodes, const Swarm& swarm,
-                 Random* random);
+// Returns its entries.
+std::vector<raft::Entry> StoreOldLog(const std::vector<std::unique_ptr<SimNode>>& nodes,
+                                     const Swarm& swarm, Random* random);
 
 }  // namespace lockd::sim
 
