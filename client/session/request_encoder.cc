@@ -166,7 +166,7 @@ void RequestEncoder::Acquire(std::string& to, const MutationHead& head, const Ac
 void RequestEncoder::Release(std::string& to, const MutationHead& head, absl::string_view name,
                              FencingToken token) {
   Fill(head, release_.mutable_mutation());
-  release_.set_name(name.data(), name.size());
+  release_.mutable_name()->assign(name.data(), name.size());  // set_name would allocate a copy
   release_.set_token(token.value());
   release_.set_acquire_id(0);
   release_.set_is_unused(false);

@@ -36,9 +36,9 @@ SYSTEM_CALLS = {"sendto": (3.6, 1.4), "recvfrom": (3.6, 1.4), "pwrite64": (1.1, 
 SINGLE_NODE_EPOLL_CTL = 1.8
 # For one acquire and its release in the C++ client, by sessions and cycles in flight. A reading of the clock is three
 # calls of clock_gettime.
-CLIENT = {(1, 1): {"instructions": 32_400, "malloc": 12.8, "clock_gettime": 14},
-          (8, 1_024): {"instructions": 11_900, "malloc": 4.6, "clock_gettime": 1},
-          (64, 64): {"instructions": 25_700, "malloc": 9.5, "clock_gettime": 14}}
+CLIENT = {(1, 1): {"instructions": 33_200, "malloc": 12.8, "clock_gettime": 14},
+          (8, 1_024): {"instructions": 12_900, "malloc": 4.6, "clock_gettime": 1},
+          (64, 64): {"instructions": 26_400, "malloc": 9.5, "clock_gettime": 14}}
 # What a session's timers and pings cost in a second. It is subtracted, since a run takes longer on a busy machine.
 SESSION_SECOND = {"instructions": 20_000, "malloc": 5, "clock_gettime": 24}
 # For one request on each side, with 128 connections that have one request in flight each. TLS adds none. The calls
