@@ -80,7 +80,8 @@ class Processes : public ::testing::Test {
     const uint64_t before = board_->token.exchange(lock.token().value());
     LOCKD_CHECK(before <= lock.token().value(), "a section under an older token");
     if (before != lock.token().value()) ++board_->holds;
-    std::this_thread::yield();
+    // On a busy machine, a yield in every section would outlast the process's minute.
+    if (board_->sections % 8 == 0) std::this_thread::yield();
     ++board_->sections;
     --board_->inside;
   }

@@ -142,8 +142,8 @@ class AddressedCluster(Cluster):
         with self._revocation_mutex:
             for node in nodes:
                 self._revoked[node].append(certificate)
+                reloads = self._reloads(node)  # The node may notice the new file before the signal.
                 pki.write(self.folder / f"crl{node}", self.ca.crl(*self._revoked[node]))
-                reloads = self._reloads(node)
                 self.nodes[node].send_signal(signal.SIGHUP)
                 if not poll(lambda: self._reloads(node) > reloads):
                     raise RuntimeError(f"a node has not reloaded its revocation list:\n{self.log(node)}")
