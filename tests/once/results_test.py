@@ -107,7 +107,13 @@ class Results(unittest.TestCase):
 
     def running_elsewhere(self):
         self.other_host.fire().expect("start")
-        self.situation.callback(lambda: self.other_host.send("fail").expect("failed"))
+
+        def end_without_marker():
+            self.assertEqual(self.markers(), {})
+            self.other_host.send("fail").expect("failed")
+            self.remove_markers()
+
+        self.situation.callback(end_without_marker)
 
     def probed_elsewhere(self):
         self.situation.enter_context(self.client.lock("job/done/p", shared=True))

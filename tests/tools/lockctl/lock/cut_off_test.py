@@ -2,7 +2,7 @@
 import signal
 
 from forwarder import Forwarder
-from lockctl_runs import HOLD, SMALL_LOG, STEADY, LockctlTest, Run, run_side_by_side
+from lockctl_runs import HOLD, STEADY, LockctlTest, Run, run_side_by_side
 from nodes import eventually
 
 # The grace ends the session for lockctl. A node that was killed sees no connection close, and keeps it for the TTL.

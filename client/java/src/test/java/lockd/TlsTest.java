@@ -104,7 +104,7 @@ public class TlsTest {
       Files.writeString(token, "22");
       credentials.choose(0, true);
       credentials.choose(0, false);
-      assertTrue(warnings.take().contains("2 bytes"));
+      assertTrue(warnings.take().contains("16 to 256"));
       assertNull(warnings.poll());
     } finally {
       logger.setFilter(null);
