@@ -126,8 +126,8 @@ Client& BlockingClient::async() {
 AcquireResult BlockingClient::Acquire(LockRequest request, const std::stop_token& stop) {
   if (loop_->IsInherited())
     return internal::ResultOf(AcquireStatus::kInvalid, internal::kClientEnded);
-  return internal::WaitForLock(internal::Internals::SourceOf(*client_), std::move(request),
-                               {.confirms_revocation_at_release = true}, stop)
+  return internal::WaitForLock(internal::Internals::SourceOf(*client_), std::move(request), {},
+                               stop)
       .ToResult();
 }
 

@@ -12,8 +12,7 @@ namespace lockd::internal {
 
 // A campaign ends at its first setback, so that the election can report it and pause.
 inline WaitTerms CampaignTerms() {
-  return {.confirms_revocation_at_release = true,
-          .on_setback = [](const absl::Status&) { return false; }};
+  return {.on_setback = [](const absl::Status&) { return false; }};
 }
 
 inline void WarnIfUnconfirmed(const Session& session, const absl::Status& closed) {

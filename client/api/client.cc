@@ -92,7 +92,6 @@ client::SessionConfig MakeConfig(const ClientShared& shared, const SessionOption
   config.insists_on_cluster = !session.cluster_id.is_zero();
   config.pending_operations_max =
       session.pending_operations_max.value_or(config.pending_operations_max);
-  config.confirms_revocation_at_release = session.confirms_revocation_at_release.value_or(false);
   return config;
 }
 
@@ -219,7 +218,7 @@ void internal::StartAcquire(const std::shared_ptr<ClientShared>& shared,
                             asio::cancellation_slot slot, Completion<AcquireResult> done) {
   request.on_deadlock = OutsideStrand(shared->loop, std::move(request.on_deadlock));
   StartWait(
-      std::move(source), std::move(request), {.confirms_revocation_at_release = true}, slot,
+      std::move(source), std::move(request), {}, slot,
       [done = std::move(done)](WaitResult result) mutable { done(std::move(result).ToResult()); });
 }
 

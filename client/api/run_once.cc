@@ -159,9 +159,9 @@ PeriodResult RunOncePerPeriod(BlockingClient& client, const std::string& name,
     return !stop.stop_requested() &&
            std::chrono::ceil<milliseconds>(BootClock::now() - start) < acquire.wait;
   };
-  const internal::WaitResult turn = internal::WaitForLock(
-      internal::NewSource(client, options.session), LockRequest::For(name, acquire),
-      {.trusts_endpoints = true, .confirms_revocation_at_release = true}, stop);
+  const internal::WaitResult turn =
+      internal::WaitForLock(internal::NewSource(client, options.session),
+                            LockRequest::For(name, acquire), {.trusts_endpoints = true}, stop);
   if (!turn.session) return PeriodNotStarted(turn.ToStatus());
   if (const std::string doubt = period->DoubtOfKey(); !doubt.empty()) {
     internal::Internals::OwnerOf(turn.session)->core()->loop().warnings->WarnUnlessQuiet(doubt);
@@ -198,7 +198,6 @@ RunOnceResult RunOnceOrStop(BlockingClient& client, const std::string& name, mil
   }
   SessionOptions of_job = internal::Inherit(
       options.session, internal::Internals::SharedOf(client.async())->options.session);
-  of_job.confirms_revocation_at_release = true;
   const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(std::move(of_job), stop);
   if (!session.ok()) return Unavailable(session.status());
   RunOnceResult result = RunIn(*session, client, name, period, job, options.until_done, stop);

@@ -109,7 +109,6 @@ Outcome ReadClientOptions(const lockd_client_options* given, ClientOptions* clie
                              const std::string& text) { warn(text.c_str(), context); };
   }
   SessionOptions* const session = &client->session;
-  session->confirms_revocation_at_release = options.confirms_revocation_at_release != 0;
   session->owner_id = TextOr(options.owner, "");
   session->grace = milliseconds(options.grace_ms);
   if (options.ttl_ms != 0) session->ttl = milliseconds(options.ttl_ms);

@@ -22,8 +22,7 @@ std::unique_ptr<BlockingClient> StartWithoutSignals(ClientOptions options) {
 }  // namespace
 
 CClient::CClient(ClientOptions options)
-    : client_(StartWithoutSignals(std::move(options))),
-      sessions_(internal::MutexSessions(*client_).WithConfiguredConfirmations()) {}
+    : client_(StartWithoutSignals(std::move(options))), sessions_(*client_) {}
 
 Outcome CClient::CheckOptions() const {
   const absl::Status& status = sessions_.source()->shared()->options_status;

@@ -26,7 +26,6 @@ class LockWait : public std::enable_shared_from_this<LockWait> {
         spec_(client::MakeAcquireSpec(std::move(request))),
         is_try_(spec_.options.wait <= kTry),
         done_(std::move(done)) {
-    spec_.confirms_revocation_at_release = terms_.confirms_revocation_at_release;
     if (terms_.on_early_request) open_kind_ = client::OpenKind::kWithAcquire;
     if (!terms_.starts_when_open) StartLimit();
   }

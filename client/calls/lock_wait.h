@@ -40,7 +40,6 @@ struct WaitTerms {
   bool is_poll = false;
   // The wait ends with kGranted and no lock as soon as a session is open.
   bool only_opens = false;
-  bool confirms_revocation_at_release = false;
   // Receives each setback: Aborted for a lost session. If it returns false, the wait ends.
   std::function<bool(const absl::Status& why)> on_setback{};
   // If set, the request travels with the open if the hello allows that, and this is called when

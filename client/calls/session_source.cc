@@ -14,8 +14,7 @@ SessionOptions Inherit(SessionOptions options, const SessionOptions& of_client) 
     ((options.*each = (options.*each).has_value() ? options.*each : of_client.*each), ...);
   };
   inherit(&SessionOptions::ttl, &SessionOptions::grace, &SessionOptions::operation_timeout,
-          &SessionOptions::pending_operations_max, &SessionOptions::keep_alive_interval,
-          &SessionOptions::confirms_revocation_at_release);
+          &SessionOptions::pending_operations_max, &SessionOptions::keep_alive_interval);
   return options;
 }
 

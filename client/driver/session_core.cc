@@ -92,16 +92,6 @@ void SessionCore::Release(ReleaseCall&& call) {
   ScheduleFlush();
 }
 
-void SessionCore::ConfirmRevocation(OperationId hold) {
-  const std::shared_ptr<HoldState> state = holds_.Find(hold);
-  if (state == nullptr || fsm_.config().confirms_revocation_at_release ||
-      state->asked.confirms_revocation_at_release)
-    return;
-  if (state->runs.fetch_add(0) != 0) return;
-  waiting_releases_.push_back({.done = [](ReleaseStatus) {}, .hold = hold});
-  ScheduleFlush();
-}
-
 LocalTime SessionCore::CatchUp() {
   const LocalTime now = BootClock::Read();
   StartWaitingCalls(now);
@@ -352,9 +342,6 @@ void SessionCore::CarryOut(LocalTime now, SessionActions& actions) {
   holds_.ShowRevocationsAndConversions(actions);
   Publish(now, actions);
   holds_.ShowLostAndWanted(actions);
-  for (const client::HoldLost& lost : actions.lost) {
-    if (lost.is_revoked) ConfirmRevocation(lost.hold);
-  }
   if (actions.opened.has_value()) CompleteOpen(*actions.opened);
   for (client::AcquireDone& acquired : actions.acquires) CompleteAcquire(acquired);
   if (actions.opened.has_value()) CompleteResume(*actions.opened);

@@ -135,8 +135,6 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void Cancel(Cancellation& cancellation);
   void CancelWaits();  // all acquires and conversions
   void Release(ReleaseCall&& call);
-  // Lets a revoked hold pass on, unless that must wait for its release or for RunWhileHeld.
-  void ConfirmRevocation(client::OperationId hold);
   void SetValue(client::OperationId hold, std::string value, Completion<SetValueStatus> done);
   void Close(Completion<absl::Status> done);
   // Closes the session as soon as it is unused. `done` runs when it has ended in any way.

@@ -222,9 +222,6 @@ struct HoldState {
   std::atomic<bool> is_revoked{false};  // by an operator; set before hold_deadline is lost
   std::atomic<bool> is_loss_logged{false};
   std::atomic<uint32_t> pending_releases{1};  // the copies of its PendingRelease
-  // The calls of RunWhileHeld in progress. Every access also writes, which orders it with the others:
-  // either the loop sees a new call, or that call sees the revocation.
-  std::atomic<uint32_t> runs{0};
   LazyStopSource lost;
   std::stop_source wanted{std::nostopstate};
   std::atomic<bool> is_wanted{false};  // set before `wanted` is stopped

@@ -127,10 +127,8 @@ AcquireResult MutexSessions::AcquireOnce(LockRequest request, const LockDeadline
                                          ClusterId* cluster) const {
   request.options.wait = deadline.left();
   if (reopens()) {
-    WaitResult result = WaitForLock(
-        source_, std::move(request),
-        {.cluster = *cluster, .confirms_revocation_at_release = confirms_revocation_at_release_},
-        deadline.stop());
+    WaitResult result =
+        WaitForLock(source_, std::move(request), {.cluster = *cluster}, deadline.stop());
     *cluster = result.cluster;
     return std::move(result.acquired);
   }

@@ -28,14 +28,6 @@ class MutexSessions {
   AcquireResult Acquire(const LockRequest& request, const LockDeadline& deadline,
                         ClusterId* cluster) const;
 
-  // If reopens() is true, only the release of a hold confirms its revocation. In the result, the
-  // session's options decide that.
-  [[nodiscard]] MutexSessions WithConfiguredConfirmations() const {
-    MutexSessions copy = *this;
-    copy.confirms_revocation_at_release_ = false;
-    return copy;
-  }
-
   [[nodiscard]] bool reopens() const { return source_ != nullptr; }
   [[nodiscard]] const std::shared_ptr<SessionSource>& source() const { return source_; }
   [[nodiscard]] const Warnings& warnings() const;
@@ -59,7 +51,6 @@ class MutexSessions {
   std::shared_ptr<SessionSource> source_;
   BlockingSession given_;
   std::shared_ptr<MutexScope> scope_;
-  bool confirms_revocation_at_release_ = true;
 };
 
 }  // namespace lockd::internal

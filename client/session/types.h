@@ -104,7 +104,6 @@ struct SessionConfig : FinderOptions {
   int64_t confirmed_ttl_ms = 0;
   // See OpenTerms (client_shared.h) and SessionOptions.
   int64_t linger_ms = 0;
-  bool confirms_revocation_at_release = false;  // only for the driver
   OpenKind open_kind = OpenKind::kPlain;
 };
 

@@ -74,9 +74,6 @@ def _or_expiry(it: Allowed) -> Allowed:
 
 
 DIFFERENCES = [
-    Difference(("cpp", "c"), lambda cell: cell.event == "revoked" and cell.form in ("guard", "handed-on", "pair"),
-               lambda it: replace(it, is_kept=False),
-               "C, and an explicit session of C++, confirm a revocation at once unless an option is set."),
     Difference(("cpp", "blocking", "c"),
                lambda cell: (cell.step in ("closes", "exits") or cell.event == "wait-closed") and cell.connection != "healthy",
                _or_expiry, "A lock's destructor does not wait for the cluster's reply, and a client's waits only briefly."),

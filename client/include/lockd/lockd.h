@@ -106,8 +106,7 @@ typedef struct lockd_client_options {
   // thread of the library, as the notifications below do, and lockd_client_close waits for it.
   lockd_warning_callback on_warning;
   void* warning_context;
-  // If not zero and an operator revokes a lock, its next holder waits until lockd_release, for at most
-  // the TTL. Otherwise the client confirms the loss at once, while the old work may still run.
+  // Has no effect. The next holder of a revoked lock always waits until lockd_release, for at most the TTL.
   int64_t confirms_revocation_at_release;
 } lockd_client_options;
 

@@ -62,11 +62,9 @@ struct SessionOptions {
   // If positive, the session is renewed at least this often, and not only after a third of its TTL.
   // More of a short TTL is then left when an outage begins. Each renewal is a write to the log.
   std::optional<std::chrono::milliseconds> keep_alive_interval{};
-  // If an operator revokes a hold, the next holder waits until this one is released or destroyed,
-  // for at most the TTL. By default the client confirms the loss at once, while the old work may still
-  // run. A client's Acquire, mutexes made from a client, elections and scheduled jobs always behave
-  // as if this were true, and RunWhileHeld delays the confirmation until it returns.
-  std::optional<bool> confirms_revocation_at_release{};
+  // Has no effect. The next holder of a revoked lock always waits until this one is released or
+  // destroyed, for at most the TTL.
+  bool confirms_revocation_at_release = false;
 };
 
 struct ClientOptions {

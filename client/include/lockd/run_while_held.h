@@ -30,8 +30,7 @@ namespace lockd {
 // Calls `step` at once, and again `pause` after each call returns. Returns true if `step` returns
 // false or `stop` is requested, even if the lock was lost meanwhile. Otherwise returns false once
 // the lock is lost. A loss or a stop request ends a pause and stops the token `over`, which a long
-// step should check. The lock is not released. If an operator revokes it, the next holder waits until
-// the step has returned, for at most the TTL.
+// step should check. The lock is not released.
 // For a pause of another duration type, see time_to_wait.h.
 bool RunWhileHeld(const DistributedLock& lock, std::chrono::milliseconds pause,
                   const std::function<bool(const std::stop_token& over)>& step,

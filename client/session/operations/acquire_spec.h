@@ -23,7 +23,6 @@ struct AcquireSpec {
   std::vector<HoldId> waited_for_by{};  // ascending
   bool may_deadlock = false;            // on a deadlock, report the cycle and keep waiting
   std::string trace_id{};
-  bool confirms_revocation_at_release = false;  // as in SessionOptions, for this hold
 
   // Returns true for an exclusive lock on one name without a value, a delay, a notice or deadlock
   // detection.

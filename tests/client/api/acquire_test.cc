@@ -181,7 +181,7 @@ TEST_F(ClientAcquire, TheNextHolderWaitsForTheStepOfARevokedLeader) {
   EXPECT_EQ(next.lock.previous(), HoldEnd::kRevoked);
 }
 
-TEST_F(ClientAcquire, AMutexOfAClientConfirmsARevocationWhenItIsUnlocked) {
+TEST_F(ClientAcquire, AMutexConfirmsARevocationWhenItIsUnlocked) {
   const auto revoke = [&](auto&& mutex) {
     {
       const std::scoped_lock guard(mutex);
@@ -197,6 +197,7 @@ TEST_F(ClientAcquire, AMutexOfAClientConfirmsARevocationWhenItIsUnlocked) {
   revoke(Lockable(*client_, "a", {.ttl = 20s}));
   revoke(MultiLock(*client_, {"a", "b"}));
   revoke(CachedLock(*client_, "a"));
+  revoke(Lockable(*client_->OpenSession(), "a"));
 }
 
 TEST_F(ClientAcquire, AnIdleCachedLockConfirmsARevocationAtOnce) {
@@ -208,14 +209,15 @@ TEST_F(ClientAcquire, AnIdleCachedLockConfirmsARevocationAtOnce) {
   EXPECT_FALSE(IsBusy("a"));
 }
 
-TEST_F(ClientAcquire, AMutexOfASessionConfirmsAtOnceUnlessItsOptionsSayOtherwise) {
-  for (const bool waits : {false, true}) {
-    Lockable mutex(*client_->OpenSession({.confirms_revocation_at_release = waits}), "a");
-    const std::scoped_lock guard(mutex);
-    ASSERT_TRUE(observer_.Unlock("a").ok());
-    cluster_.Advance(5s);
-    EXPECT_EQ(IsBusy("a"), waits);
-  }
+TEST_F(ClientAcquire, ALockOfASessionConfirmsARevocationWhenItIsReleased) {
+  const BlockingSession session = *client_->OpenSession({.confirms_revocation_at_release = false});
+  AcquireResult result = session.Acquire("a");
+  ASSERT_TRUE(observer_.Unlock("a").ok());
+  cluster_.Advance(5s);
+  EXPECT_FALSE(result.lock.held());
+  EXPECT_TRUE(IsBusy("a"));
+  EXPECT_EQ(result.lock.Release(), ReleaseStatus::kNotHeld);
+  EXPECT_FALSE(IsBusy("a"));
 }
 
 TEST_F(ClientAcquire, ACloseReleasesOnlyTheHoldsThatAreNotLost) {

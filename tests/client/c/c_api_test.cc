@@ -430,11 +430,7 @@ TEST_F(CApi, ReportsEveryChangeAndWarnsThroughTheProgramsFunction) {
   EXPECT_THAT(warning, ::testing::HasSubstr("lost the lock"));
 }
 
-TEST_F(CApi, ARevokedLockCanWaitForItsRelease) {
-  lockd_client_options options = ClientDefaults();
-  options.confirms_revocation_at_release = 1;
-  lockd_client_close(c_);
-  ASSERT_EQ(lockd_client_new(&options, &c_), LOCKD_OK);
+TEST_F(CApi, ARevokedLockWaitsForItsRelease) {
   lockd_lock* const lock = Lock("a");
   ASSERT_TRUE(observer_.Unlock("a").ok());
   cluster_.Advance(5s);

@@ -81,8 +81,7 @@ void Acquirer::MakeSource() {
                          .ttl = lock_.session.ttl,
                          .grace = lock_.session.grace,
                          .operation_timeout = arguments_.read.timeout,
-                         .keep_alive_interval = KeepAliveInterval(lock_.session.ttl),
-                         .confirms_revocation_at_release = !lock_.command.empty()};
+                         .keep_alive_interval = KeepAliveInterval(lock_.session.ttl)};
   source_ = std::make_shared<internal::SessionSource>(
       internal::Internals::SharedOf(client_), std::move(options),
       internal::OpenTerms{.confirm_within = confirm_within_, .linger = Linger(lock_)});
