@@ -24,11 +24,11 @@ add_dependencies(threaded_tests client_asio_test)
 
 # The compiler warns about the mistakes in this file, and about nothing else.
 lockd_script_test(client/dropped_lock_warnings unit-extra
-  ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -Wall -Wextra -Werror -Wno-error=deprecated-declarations -Wno-error=unused-result
+  ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -Wall -Wextra -Werror -Wno-error=unused-result
           -isystem ${PROJECT_SOURCE_DIR}/client/include
           -isystem ${PROJECT_BINARY_DIR}/include ${CMAKE_CURRENT_SOURCE_DIR}/api/dropped_lock_warnings.cc)
 set_tests_properties(client/dropped_lock_warnings PROPERTIES
-  PASS_REGULAR_EXPRESSION "warning: [^\n]*the lock is released at the end of this expression.*warning: ignoring[^\n]*(deferred|nodiscard).*warning: ignoring.*warning: ignoring"
+  PASS_REGULAR_EXPRESSION "warning: ignoring[^\n]*(deferred|nodiscard).*warning: ignoring.*warning: ignoring"
   FAIL_REGULAR_EXPRESSION "error:")
 
 # The public interface over sockets, against scripted nodes, a node in this process, and lockd processes.

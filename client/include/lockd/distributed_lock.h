@@ -267,7 +267,7 @@ inline const std::shared_ptr<internal::HoldState>& internal::StateOf(const Distr
 }
 
 // The result owns the lock, so keep it for as long as the lock is needed. Testing a temporary, as
-// in `if (client.Acquire("a"))`, causes a compiler warning. To only find out whether a lock was
+// in `if (client.Acquire("a"))`, does not compile. To only find out whether a lock was
 // available, call granted().
 struct [[nodiscard]] AcquireResult {
   AcquireStatus status = AcquireStatus::kUnavailable;
@@ -277,12 +277,8 @@ struct [[nodiscard]] AcquireResult {
 
   [[nodiscard]] bool granted() const { return status == AcquireStatus::kGranted; }
   explicit operator bool() const& { return granted(); }
-  [[deprecated(
-      "the lock is released at the end of this expression; store the result in a "
-      "variable")]] explicit
-  operator bool() const&& {
-    return granted();
-  }
+  // The lock would be released at the end of the expression. Store the result in a variable.
+  explicit operator bool() const&& = delete;
   // Returns OK if granted, and otherwise AlreadyExists (busy), DeadlineExceeded (timed out),
   // Cancelled, Unavailable, Aborted (session lost, deadlock), ResourceExhausted, PermissionDenied
   // or InvalidArgument.

@@ -1,15 +1,14 @@
-// The first two functions in this file would run work without the intended lock. The test
-// client/dropped_lock_warnings compiles the file and expects a warning for each call.
+// The first function in this file would run work without the intended lock. The test
+// client/dropped_lock_warnings compiles the file and expects a warning for each of its calls.
 #include <future>
+#include <type_traits>
 #include <utility>
 
 #include <lockd/blocking_client.h>
 
-void WorkWithoutTheLock(const lockd::BlockingSession& session, void (&work)()) {
-  // NOLINTBEGIN(clang-diagnostic-deprecated-declarations): the warnings are the point.
-  if (session.Acquire("a")) work();
-  // NOLINTEND(clang-diagnostic-deprecated-declarations)
-}
+// `if (client.Acquire("a")) Work();` does not compile.
+static_assert(!std::is_constructible_v<bool, lockd::AcquireResult>);
+static_assert(std::is_constructible_v<bool, const lockd::AcquireResult&>);
 
 void DropResults(lockd::BlockingClient& client, const lockd::DistributedLock& lock,
                  std::future<lockd::AcquireResult>& pending) {
@@ -21,7 +20,6 @@ void DropResults(lockd::BlockingClient& client, const lockd::DistributedLock& lo
 }
 
 // The following forms must compile without a warning.
-#pragma GCC diagnostic error "-Wdeprecated-declarations"
 #pragma GCC diagnostic error "-Wunused-result"
 
 bool IsFree(const lockd::BlockingSession& session) {
