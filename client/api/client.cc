@@ -135,6 +135,12 @@ std::string DefaultOwnerId() {
 std::shared_ptr<ClientShared> MakeClientShared(const asio::any_io_executor& executor,
                                                ClientOptions options,
                                                const std::shared_ptr<BackgroundLoop>& background) {
+  if (options.endpoints == ClientOptions().endpoints) {
+    ClientOptions environment = ClientOptions::FromEnvironment();
+    options.endpoints = std::move(environment.endpoints);
+    options.tls = TlsFrom(std::move(options.tls));
+    if (options.trace_id.empty()) options.trace_id = std::move(environment.trace_id);
+  }
   const absl::StatusOr<std::vector<std::string>> endpoints = ParseEndpoints(options.endpoints);
   if (endpoints.ok()) options.endpoints = *endpoints;
   absl::Status checked = endpoints.ok() ? CheckClientOptions(options) : endpoints.status();

@@ -1,7 +1,7 @@
 // BlockingClient is the client for programs without an event loop. A background thread sends the
 // keep-alives and detects losses, so the program may compute or block for any length of time.
 //
-//   lockd::BlockingClient client(lockd::ClientOptions::FromEnvironment());
+//   lockd::BlockingClient client;
 //   lockd::AcquireResult result = client.Acquire("resource1", {.wait = 5s});
 //   if (!result) return result.ToStatus();
 //   storage.Write(data, result.lock.token());        // the result's destructor releases the lock

@@ -23,6 +23,8 @@
 namespace lockd {
 
 inline constexpr char kDefaultEndpoint[] = "127.0.0.1:7420";
+// The only entry of ClientOptions::endpoints while they are not set.
+inline constexpr char kUnsetEndpoints[] = "$LOCKD_ENDPOINTS";
 inline constexpr std::chrono::milliseconds kDefaultTtl{10'000};
 inline constexpr std::chrono::milliseconds kDefaultTimeout{5'000};
 
@@ -69,11 +71,13 @@ struct SessionOptions {
 
 struct ClientOptions {
   // Returns options with the variables that lockctl reads: LOCKD_ENDPOINTS, LOCKD_TRACE_ID, and those
-  // of TlsFrom. Default options ignore the environment.
+  // of TlsFrom.
   [[nodiscard]] static ClientOptions FromEnvironment();
 
-  // host:port of one or more nodes, through which the client finds the leader.
-  std::vector<std::string> endpoints = {kDefaultEndpoint};
+  // host:port of one or more nodes, through which the client finds the leader. If they are not set, the
+  // client takes them, and the empty fields of `tls` and `trace_id`, from FromEnvironment(). Otherwise it
+  // ignores the environment.
+  std::vector<std::string> endpoints = {kUnsetEndpoints};
   std::string client_name{};  // for the servers' logs, at most 64 bytes
   // How long a node may take from the dial to its first reply, plus three round trips. The client
   // does not wait for that: after 250 ms it also dials the next node. The default is 5 s.

@@ -1,9 +1,11 @@
 // Runs the endpoint cases that all clients share, through the C++ and C interfaces.
 #include <gtest/gtest.h>
 
+#include <cstdlib>
 #include <string>
 
 #include <lockd/lockd.h>
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_join.h"
 #include "client/c/arguments.h"
 #include "tests/client/blocking_fixture.h"
@@ -23,6 +25,23 @@ TEST_F(CommonEndpoints, InCpp) {
       EXPECT_EQ(absl::StrJoin(client.endpoints(), ","), result);
     }
   }
+}
+
+TEST_F(CommonEndpoints, OnlyUnsetEndpointsLeadToTheEnvironment) {
+  EXPECT_EQ(absl::StrJoin(BlockingClient().endpoints(), ","), kDefaultEndpoint);
+  const absl::Cleanup unset = [] {
+    unsetenv("LOCKD_ENDPOINTS");
+    unsetenv("LOCKD_AUTHORITY");
+  };
+  setenv("LOCKD_ENDPOINTS", absl::StrJoin(cluster_.client_options().endpoints, ",").c_str(), 1);
+  EXPECT_EQ(BlockingClient().endpoints(), client_->endpoints());
+  EXPECT_TRUE(BlockingClient().GetLock("a").ok());
+  EXPECT_TRUE(absl::IsInvalidArgument(BlockingClient({.endpoints = {}}).GetLock("a").status()));
+
+  setenv("LOCKD_AUTHORITY", "no-such-authority.crt", 1);
+  const absl::Status status = BlockingClient().GetLock("a").status();
+  EXPECT_NE(status.message().find("no-such-authority.crt"), absl::string_view::npos) << status;
+  EXPECT_TRUE(BlockingClient(cluster_.client_options()).GetLock("a").ok());
 }
 
 TEST_F(CommonEndpoints, InC) {
