@@ -256,8 +256,8 @@ std::weak_ptr<internal::CallCancellation> internal::OpenSession(
            }
            config.linger_ms = terms.linger.count();
            config.open_kind = terms.kind;
-           config.cluster_id =
-               options.cluster_id.is_zero() ? on_loop->loop.cluster->id() : options.cluster_id;
+           config.cluster_id = options.cluster_id.is_zero() ? on_loop->loop.cluster->IdForSession()
+                                                            : options.cluster_id;
            const auto core = NewCore(*on_loop, std::move(config));
            if (terms.is_own) AddWeak(on_loop->own_sessions, core);
            AddWeak(on_loop->calls, cancellation);

@@ -422,6 +422,7 @@ void SessionCore::Publish(LocalTime now, const SessionActions& actions) {
       SetJeopardy(state == SessionState::kJeopardy);
       if (actions.opened.has_value()) {
         validity_->cluster_id = fsm_.attachment().cluster_id;
+        cluster_pin_ = loop_.cluster->Pin(fsm_.attachment().cluster_id);
         validity_->OnAnswer(fsm_.lease().last_answer());
         validity_->deadline.Open(fsm_.lost_at());
       } else if (!validity_->deadline.Renew(fsm_.lost_at())) {
@@ -436,6 +437,7 @@ void SessionCore::Publish(LocalTime now, const SessionActions& actions) {
     case SessionState::kClosed:
     case SessionState::kLost:
     case SessionState::kOpenFailed:
+      cluster_pin_ = nullptr;
       validity_->Lose();
       validity_->state.store(state, std::memory_order_release);
       return;

@@ -222,6 +222,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   bool flush_again_ = false;
   bool is_in_jeopardy_ = false;
   bool is_end_reported_ = false;
+  std::shared_ptr<const ClusterId> cluster_pin_;  // see KnownCluster::Pin
   bool is_end_observed_ = false;
   bool is_close_unconfirmed_ = false;
   bool may_give_back_ = true;

@@ -10,12 +10,16 @@
 // A client with one endpoint never probes. Its id stays zero, and each call uses the cluster that
 // it finds.
 //
+// In both cases, a client with a live session opens further ones only in that session's cluster.
+// Otherwise it could hold one name in two clusters.
+//
 // Threading: loop only.
 #ifndef LOCKD_CLIENT_NET_KNOWN_CLUSTER_H_
 #define LOCKD_CLIENT_NET_KNOWN_CLUSTER_H_
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -58,6 +62,18 @@ class KnownCluster {
     first_endpoint_.clear();
   }
 
+  // Returns zero if a new session may open in any cluster.
+  [[nodiscard]] ClusterId IdForSession() const {
+    const std::shared_ptr<const ClusterId> pinned = pin_.lock();
+    return pinned != nullptr ? *pinned : id_;
+  }
+  // A session keeps the result for as long as it lives.
+  [[nodiscard]] std::shared_ptr<const ClusterId> Pin(ClusterId of_session) {
+    std::shared_ptr<const ClusterId> pinned = pin_.lock();
+    if (pinned == nullptr) pin_ = pinned = std::make_shared<const ClusterId>(of_session);
+    return pinned;
+  }
+
   // The search for the leader starts at the endpoint through which it was last found, because any
   // other one may be silent. Empty if there is none.
   [[nodiscard]] const std::string& first_endpoint() const { return first_endpoint_; }
@@ -70,6 +86,7 @@ class KnownCluster {
 
  private:
   ClusterId id_;
+  std::weak_ptr<const ClusterId> pin_;
   std::string first_endpoint_;
   bool was_reached_ = false;
   bool is_in_doubt_ = false;

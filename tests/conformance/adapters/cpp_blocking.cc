@@ -496,9 +496,8 @@ class OpenClient {
   std::cin.tie(nullptr);                     // Reading must not flush the output of other threads.
   // These holds belong to no thread, and an asynchronous release may not be sent before an exit.
   // An idle Client does nothing in the background, so that io_context::run can return.
-  // These mutexes have sessions of their own, and each new session chooses its cluster.
   Emit(absl::StrCat("ready future patience term-options ",
-                    way == Way::kMutex ? "once one-cluster term"
+                    way == Way::kMutex ? "once term"
                     : way == Way::kAcquire
                         ? "election mutex ownership"
                         : "background early-close election exit mutex once ownership"));
