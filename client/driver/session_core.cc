@@ -328,7 +328,7 @@ void SessionCore::GiveBackIfDropped() {
   // If the session was only waiting, an expiry would apply the delays of a grant that it has missed.
   if (unreleased_grants_ == 0) hold_use_ = client::HoldUse::kUnused;
   const bool is_complete = is_close_unconfirmed_ || hold_use_ == client::HoldUse::kUnused;
-  if (is_complete && !fsm_.must_stay_open()) lost.close = hold_use_;
+  if (is_complete && !fsm_.must_not_repeat_close(hold_use_)) lost.close = hold_use_;
   observer_->GiveBack(std::move(lost));
 }
 

@@ -133,6 +133,7 @@ void SessionFsm::Close(LocalTime now, HoldUse use) {
     return;
   }
   close_deadline_ = AddMs(now, context_.config.operation_timeout_ms);
+  has_closed_over_waits_ = operations_.HasOpenWaits();
   operations_.EndAllButGrantsOnTheWay();
   close_waits_ = true;
 }

@@ -160,7 +160,11 @@ class SessionFsm {
   [[nodiscard]] bool is_over() const { return context_.is_over(); }
   // Returns true if the session was lost by its own deadline, and not by a ticket or a reply.
   [[nodiscard]] bool has_timed_out() const { return has_timed_out_; }
-  [[nodiscard]] bool must_stay_open() const { return context_.must_stay_open(); }
+  // Returns true if a close that the caller repeats might release a hold as complete, although that
+  // hold was lost, or was granted to a wait without the session's knowledge.
+  [[nodiscard]] bool must_not_repeat_close(HoldUse use) const {
+    return context_.must_stay_open() || (has_closed_over_waits_ && use != HoldUse::kUnused);
+  }
   [[nodiscard]] bool is_attached() const { return link_.is_attached(); }
   [[nodiscard]] bool Uses(LinkId link) const {
     return link == link_.id() && !server_address().empty();
@@ -194,6 +198,7 @@ class SessionFsm {
   LocalTime open_deadline_;  // while opening
   LocalTime close_deadline_ = kNeverLocal;
   bool has_timed_out_ = false;
+  bool has_closed_over_waits_ = false;
   bool close_waits_ = false;  // for grants on their way, which are given back unused first
 };
 

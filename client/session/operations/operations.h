@@ -19,6 +19,7 @@
 #ifndef LOCKD_CLIENT_SESSION_OPERATIONS_OPERATIONS_H_
 #define LOCKD_CLIENT_SESSION_OPERATIONS_OPERATIONS_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -129,6 +130,10 @@ class Operations {
   // Returns true if all operations are holds and every request has been answered.
   [[nodiscard]] bool IsIdle() const {
     return table_.size() == hold_count() && window_.unanswered() == 0;
+  }
+  // Returns true if the cluster may have granted an acquire without this session's knowledge.
+  [[nodiscard]] bool HasOpenWaits() const {
+    return std::ranges::any_of(table_.slots(), &Operation::awaits_outcome);
   }
   [[nodiscard]] size_t hold_count() const { return table_.count<Holding>(); }
 

@@ -174,6 +174,23 @@ TEST_F(GivingBack, AnUnconfirmedCloseIsRepeated) {
   EXPECT_TRUE(Soon("a").holders.empty());
 }
 
+TEST_F(GivingBack, AnUnconfirmedCloseDoesNotReleaseAGrantThatTheProgramNeverSaw) {
+  const BlockingSession session = *client_->OpenSession(options_.session);
+  AcquireResult other = session.Acquire("b");
+  const AcquireResult overdue = rival_.Acquire("a", {.max_hold = 2s});
+  session.async().Acquire("a", {}, [](const AcquireResult& result) { EXPECT_FALSE(result); });
+  cluster_.Advance(1s);
+  cluster_.SetUnreachable(true);
+  cluster_.Advance(2s);
+  cluster_.KillLeader();
+  other.lock.Reset();
+  EXPECT_TRUE(absl::IsDeadlineExceeded(session.Close()));
+  cluster_.SetUnreachable(false);
+  EndOutage();
+  EXPECT_TRUE(Soon("a").holders.empty());
+  EXPECT_EQ(Soon("a").previous, HoldEnd::kExpired);
+}
+
 TEST_F(GivingBack, DoesNotDelayTheDestructor) {
   AcquireResult result = client_->Acquire("a");
   BeginOutage();
