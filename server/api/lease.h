@@ -38,6 +38,7 @@ struct HandleRequest {
   LeaseHandle lease{};
   bool is_unused = false;  // no work was done under the lease
   bool is_lost = false;    // the caller had counted it as lost
+  bool fits_ttl = true;    // `ttl_ms` is absent, or a number up to the lease's own
 };
 
 }  // namespace lockd::api

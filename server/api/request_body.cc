@@ -268,7 +268,7 @@ absl::StatusOr<HandleRequest> ParseHandleRequest(absl::string_view body) {
   const absl::StatusOr<Json> json = ParseJson(body);
   if (!json.ok()) return json.status();
   absl::Status status;
-  // The other members of a grant are ignored, so that a caller can send it back whole.
+  // The other members of a grant are allowed, so that a caller can send it back whole.
   FieldReader fields(*json, "",
                      {"lease", "unused", "lost", "token", "fence_floor", "previous", "ttl_ms"},
                      &status);
@@ -284,7 +284,11 @@ absl::StatusOr<HandleRequest> ParseHandleRequest(absl::string_view body) {
   if (!text) return absl::InvalidArgumentError("lease is missing");
   pb::SessionTicket ticket;
   if (std::optional<LeaseHandle> lease = ParseLease(*text, &ticket)) {
-    return HandleRequest{*std::move(lease), is_unused, is_lost};
+    const Json* const ttl_ms = fields.Find("ttl_ms");
+    const bool fits_ttl =
+        ttl_ms == nullptr ||
+        (ttl_ms->is_number() && ttl_ms->get<double>() <= static_cast<double>(lease->ttl_ms));
+    return HandleRequest{*std::move(lease), is_unused, is_lost, fits_ttl};
   }
   return absl::InvalidArgumentError(
       "lease is malformed; pass it exactly as POST /v1/leases returned it, or as lockctl acquire "

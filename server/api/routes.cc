@@ -44,6 +44,11 @@ ExchangeOrResponse MakeRenewal(const Request& request, const Target& /*target*/,
   if (!handle.ok()) return InvalidResponse(handle.status().message());
   if (handle->is_lost)
     return InvalidResponse("lost belongs to a release; send it to /v1/leases/release");
+  if (!handle->fits_ttl) {
+    return InvalidResponse(absl::StrCat("ttl_ms must be a number up to ", handle->lease.ttl_ms,
+                                        ", because a renewal cannot extend the lease's TTL; omit "
+                                        "it, or acquire with a longer TTL"));
+  }
   return std::make_unique<RenewExchange>(link, *std::move(handle));
 }
 

@@ -37,6 +37,15 @@ class Kinds(SharedClusterTest):
             self.expect(third.release(grant), "200")
             self.assertEqual(first.explain(self.name)["status"], "free")
 
+    def test_a_renewal_refuses_a_longer_ttl(self):
+        api = self.everywhere[0]
+        grant = api.hold(name=self.name, ttl_ms=77_000, confirm_within_ms=60_000)
+        for ttl_ms in 77_001, 1e30, "600000":
+            self.expect(api.call("POST", "/v1/leases/renew", {**grant, "ttl_ms": ttl_ms}), "400 invalid", "up to 77000")
+        for ttl_ms in grant["ttl_ms"], 77_000, None:
+            self.assertEqual(api.call("POST", "/v1/leases/renew", {**grant, "ttl_ms": ttl_ms}).json, {"ttl_ms": 77_000})
+        self.expect(api.call("POST", "/v1/leases/release", {**grant, "ttl_ms": 600_000}), "200")
+
     def test_only_the_name_is_required(self):
         grant = self.follower.granted(self.follower.call("POST", "/v1/leases", {"name": self.name}))
         self.assertEqual(grant["ttl_ms"], 10_000)
