@@ -37,18 +37,22 @@ absl::StatusOr<LoadedSnapshot> StdoutBackup::Verify(NewerContent newer) {
 
 absl::Status StdoutBackup::Keep() {
   std::signal(SIGPIPE, SIG_IGN);  // A backup that is cut short must not end in silence.
+  struct stat out {};
+  const bool is_file = fstat(STDOUT_FILENO, &out) == 0 && S_ISREG(out.st_mode);
+  // A backup has the secrets of all sessions. Only the file's owner may change its mode, and not on
+  // every file system.
+  if (is_file) fchmod(STDOUT_FILENO, S_IRUSR | S_IWUSR);
   for (absl::string_view rest = bytes_; !rest.empty();) {
     const ssize_t written = write(STDOUT_FILENO, rest.data(), rest.size());
     if (written < 0 && errno == EAGAIN) {  // The parent has made the pipe non-blocking.
-      pollfd out{STDOUT_FILENO, POLLOUT, 0};
-      if (poll(&out, 1, -1) > 0) continue;
+      pollfd writable{STDOUT_FILENO, POLLOUT, 0};
+      if (poll(&writable, 1, -1) > 0) continue;
     }
     if (written < 0) return absl::ErrnoToStatus(errno, "cannot write to stdout");
     rest.remove_prefix(static_cast<size_t>(written));
   }
   // A file system may report a full disk only now. Pipes and sockets cannot be synced.
-  struct stat out {};
-  if (fstat(STDOUT_FILENO, &out) == 0 && S_ISREG(out.st_mode) && fsync(STDOUT_FILENO) != 0) {
+  if (is_file && fsync(STDOUT_FILENO) != 0) {
     return absl::ErrnoToStatus(errno, "cannot sync stdout");
   }
   return absl::OkStatus();

@@ -45,6 +45,10 @@ class SnapshotTest(LockctlTest):
             self.assertEqual({**verified, "file": "-"}, saved, file)
         self.assertRegex(self.shell(f"{VERIFY} backup").stdout, r"(?s)verified\n.*locks +80\n.*node +1\n$")
 
+    def test_a_backup_that_the_shell_redirects_to_a_file_is_private(self):
+        self.shell(f"umask 022 && {SAVE} - >backup && {VERIFY} backup")
+        self.assertEqual((self.cluster.folder / "backup").stat().st_mode & 0o777, 0o600)
+
     def test_files_are_written_through_symbolic_links(self):
         self.shell("mkdir volume links && ln -s ../volume/backup links/second && ln -s links/second link")
         self.shell(f"{SAVE} link && test -L link && {VERIFY} volume/backup && : >link")
