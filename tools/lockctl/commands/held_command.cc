@@ -166,7 +166,6 @@ std::string HeldCommand::TakeProgram(const std::optional<std::vector<std::string
     lock.command = ForUserShell(*shell_line_);
   }
   if (program.has_value()) lock.command = ForProgramOrShell(*program);
-  lock.has_own_shell = lock.command != program;
   if (lock.command.empty())
     return "no command: write it after --, as in lock NAME -- CMD..., or use -c";
   return "";

@@ -42,7 +42,6 @@ struct LockArguments {
   std::optional<internal::Period> period;  // Set only for `once`.
   int conflict_exit_status = kExitNotAcquired;
   std::vector<std::string> command;  // Empty only for `acquire`.
-  bool has_own_shell = false;        // lockctl has put a shell before the user's command line
   // Whether the command line has --ttl and --grace.
   bool has_ttl = false;
   bool has_grace = false;

@@ -294,8 +294,8 @@ void LockRun::OnCommandEnded(const Supervisor::Outcome& outcome) {
   if (outcome.has_survivors) internal::NeverGiveBack(hold_.lock);
   // A shell exits with 128+N if a signal has killed its last command. After a signal to the whole
   // group, that status may instead come from a handler.
-  const bool is_killed_in_shell = lock_.has_own_shell && !end.was_interrupted &&
-                                  end.exit_status > 128 && end.exit_status < 128 + NSIG;
+  const bool is_killed_in_shell =
+      !end.was_interrupted && end.exit_status > 128 && end.exit_status < 128 + NSIG;
   const bool is_cut_off = end.killed_by != 0 || is_killed_in_shell || outcome.has_killed_rest ||
                           outcome.loss != Supervisor::Loss::kNone;
   const Releaser::Mode mode = end.exec_error != 0 ? Releaser::Mode::kUnused

@@ -24,18 +24,21 @@ class CutOffTest(LockctlTest):
             self.crash(number, "--lock-delay=1m")
             self.assertEqual([self.previous(), self.previous()], ["unknown", "released"])
 
-    def test_the_shell_that_lockctl_adds_does_not_hide_a_signal(self) -> None:
+    def test_a_shell_does_not_hide_a_signal(self) -> None:
         line = "cd . && sh -c 'kill -9 $$'; exit"
-        for command, previous in (("-c", line), "unknown"), (("--", line), "unknown"), (("--", "sh", "-c", "exit 137"), "released"):
+        for command in ("-c", line), ("--", line), ("--", "sh", "-c", line):
             self.start("lock", "a", *STEADY, *command).exits(137)
-            self.assertEqual(self.previous(), previous)
+            self.assertEqual(self.previous(), "unknown")
 
     def test_a_command_that_exits_has_released(self) -> None:
-        self.start("lock", "a", *STEADY, "--", "false").exits(1)
-        job = self.start("lock", "a", *STEADY, *JOB).expect("previous=released")
-        job.process.terminate()
-        job.exits(0)
-        self.assertEqual(self.previous(), "released")
+        for status in 1, 128, 255:
+            self.start("lock", "a", *STEADY, "-c", f"exit {status}").exits(status)
+            self.assertEqual(self.previous(), "released")
+        for status in 0, 143:
+            job = self.start("lock", "a", *STEADY, "-c", JOB[1].replace("exit 0", f"exit {status}")).expect("previous=released")
+            job.process.terminate()
+            job.exits(status)
+            self.assertEqual(self.previous(), "released")
 
     def test_leftover_processes_are_not_killed_in_silence(self) -> None:
         line = "trap 'exit 0' TERM; (trap '' TERM; sleep 1; echo ready; sleep 600) & wait"
