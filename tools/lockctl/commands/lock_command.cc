@@ -49,7 +49,9 @@ constexpr char kLockNotes[] =
     "limit, so a client with a larger one can exceed a smaller one. Give all clients of a lock the "
     "same --of.\n\n"
     "lockctl forwards signals to the command, except those that were ignored at the start (nohup). "
-    "After a terminating signal, it keeps the lock until all descendants have ended. Ctrl-Z "
+    "TERM, INT and QUIT also go to its descendants. Those that have started a session of their own "
+    "(setsid) instead get TERM when the command has exited. "
+    "After a terminating signal, lockctl keeps the lock until all descendants have ended. Ctrl-Z "
     "suspends the command and keeps the lock. In a systemd unit, set KillMode=mixed, or the "
     "command gets TERM twice. For more, see docs/lockctl.md in the manual.\n\n";
 

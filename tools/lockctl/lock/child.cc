@@ -73,8 +73,9 @@ bool IsStopped(pid_t child) {
          info.si_pid != 0;
 }
 
-bool HasLeftSession(pid_t pid) {
-  const pid_t session = getsid(pid);
+// Takes the id of a process, or the negative id of a group.
+bool HasLeftSession(pid_t recipient) {
+  const pid_t session = getsid(std::abs(recipient));
   return session >= 0 && session != getsid(0);
 }
 
@@ -145,6 +146,7 @@ Child::Child(Child&& other) noexcept
       witness_(std::move(other.witness_)),
       was_asked_to_end_(other.was_asked_to_end_),
       group_signals_(std::move(other.group_signals_)),
+      session_signals_(std::move(other.session_signals_)),
       job_signals_(std::move(other.job_signals_)),
       terminated_(std::move(other.terminated_)),
       report_(std::move(other.report_)),
@@ -162,7 +164,7 @@ Child::~Child() {
   if (reports_ >= 0) close(reports_);
 }
 
-int Child::Signal(int signal) {
+int Child::Signal(int signal, Reach reach) {
   if (!IsForGroup(signal)) return SignalCommand(signal);
   if (signal == SIGKILL && spares_daemons()) {
     SignalGroup(SIGKILL);
@@ -175,7 +177,9 @@ int Child::Signal(int signal) {
   // HUP often means "reload". The other groups are listed first, so that the signal does not hit a
   // program that the command starts in order to clean up.
   const bool is_for_job = asks_to_end && signal != SIGHUP;
-  const std::set<pid_t> others = is_for_job ? OtherGroups() : std::set<pid_t>();
+  std::set<pid_t> others = is_for_job ? OtherGroups() : std::set<pid_t>();
+  const bool spares_sessions = is_for_job && reach == Reach::kOwnSession && !end_.has_value();
+  if (spares_sessions) std::erase_if(others, HasLeftSession);
   const int error = SignalGroup(signal);
   if (!asks_to_end && signal != SIGKILL) return error;
   if (asks_to_end) SignalGroup(SIGCONT);
@@ -184,7 +188,8 @@ int Child::Signal(int signal) {
   was_asked_to_end_ = true;
   group_signals_.insert(signal);
   if (signal != SIGHUP) {
-    job_signals_.insert(signal);
+    session_signals_.insert(signal);
+    if (!spares_sessions) job_signals_.insert(signal);
     witness_.Finish();  // It has nothing more to report.
   }
   return SignalCommand(0);
@@ -204,14 +209,20 @@ std::vector<sys::ProcessEntry> Child::TerminateRest(bool spares_handlers) {
   std::vector<sys::ProcessEntry> signalled;
   if (guard_ == 0 || job_signals_.contains(SIGTERM)) return signalled;
   const std::vector<sys::ProcessEntry> rest = SignalledDescendants(guard_);
-  if (rest.empty() && !spares_handlers) SignalGroup(SIGTERM);  // There may be no /proc.
+  const bool has_session_had_term = session_signals_.contains(SIGTERM);
+  // There may be no /proc.
+  if (rest.empty() && !spares_handlers && !has_session_had_term) SignalGroup(SIGTERM);
   for (const sys::ProcessEntry& process : rest) {
-    const std::set<int>& received = process.group == group_ ? group_signals_ : job_signals_;
+    const bool has_left = HasLeftSession(process.pid);
+    if (!has_left && has_session_had_term) continue;
+    const std::set<int>& received = process.group == group_ ? group_signals_
+                                    : has_left              ? job_signals_
+                                                            : session_signals_;
     const auto handles = [&process](int signal) {
       return (process.ignored_signals >> (signal - 1) & 1) == 0;
     };
     if (spares_handlers && std::ranges::any_of(received, handles)) continue;
-    if (process.is_zombie || (spares_daemons() && HasLeftSession(process.pid))) continue;
+    if (process.is_zombie || (spares_daemons() && has_left)) continue;
     if (!terminated_.insert(process.pid).second || kill(process.pid, SIGTERM) != 0) continue;
     kill(process.pid, SIGCONT);
     signalled.push_back(process);
@@ -235,9 +246,7 @@ std::set<pid_t> Child::OtherGroups() const {
 
 std::set<pid_t> Child::Recipients() const {
   std::set<pid_t> recipients = OtherGroups();
-  if (spares_daemons()) {
-    std::erase_if(recipients, [](pid_t recipient) { return HasLeftSession(std::abs(recipient)); });
-  }
+  if (spares_daemons()) std::erase_if(recipients, HasLeftSession);
   if (group_ != 0) recipients.insert(-group_);
   return recipients;
 }

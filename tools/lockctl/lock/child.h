@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include <csignal>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <set>
@@ -42,10 +43,13 @@ class Child {
   Child& operator=(Child&&) = delete;
   ~Child();  // What is left of the job keeps running.
 
-  // INT, QUIT, TERM and KILL go to the whole job. HUP and the signals of job control go to the
+  // A server such as PostgreSQL starts its helpers in sessions of their own, and stops them in a
+  // particular order. While the command runs, kOwnSession leaves such processes to it.
+  enum class Reach : uint8_t { kWholeJob, kOwnSession };
+  // KILL goes to the whole job, and INT, QUIT and TERM as far as `reach`. HUP and the signals of job control go to the
   // command's group. The others mean something only to the command, and would end its children.
   // Returns errno, which is EPERM if the command belongs to another user.
-  [[nodiscard]] int Signal(int signal);
+  [[nodiscard]] int Signal(int signal, Reach reach);
   // After the command's end, sends TERM to the processes that have not had it yet. With
   // `spares_handlers`, it omits those that have received another terminating signal and do not
   // ignore it, because they may be cleaning up. Returns the processes that it has signalled.
@@ -110,8 +114,9 @@ class Child {
   std::set<pid_t> unrelated_;
   SignalWitness witness_;
   bool was_asked_to_end_ = false;
-  // The terminating signals that the command's group, and the other groups, have received.
+  // The terminating signals that the command's group, its whole session, and the whole job have received.
   std::set<int> group_signals_;
+  std::set<int> session_signals_;
   std::set<int> job_signals_;
   std::set<pid_t> terminated_;  // by TerminateRest
   DeathReport report_;

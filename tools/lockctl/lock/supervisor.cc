@@ -86,7 +86,7 @@ absl::Status Supervisor::Start(const Hold& hold, DeathReport report) {
 
 void Supervisor::Forward(int signal) {
   if (is_frozen()) KillFrozen(Loss::kOutage, absl::StrCat("lockctl got ", sys::SignalName(signal)));
-  SignalCommand(signal);
+  SignalCommand(signal, Child::Reach::kOwnSession);
   // SIGHUP does not count, because many programs only reload their settings.
   if (signal == SIGTERM || signal == SIGINT || signal == SIGQUIT) was_told_to_end_ = true;
   if (signal == SIGTERM && !first_term_.has_value()) first_term_ = BootClock::now();
@@ -247,8 +247,8 @@ Supervisor::Loss Supervisor::CauseOfLoss(BootClock::time_point now) const {
   return pause_.has_value() && pause_->end == now ? Loss::kPause : Loss::kOutage;
 }
 
-void Supervisor::SignalCommand(int signal) {
-  const int error = child_->Signal(signal);
+void Supervisor::SignalCommand(int signal, Child::Reach reach) {
+  const int error = child_->Signal(signal, reach);
   if (error == EPERM && !draining_.has_value()) {
     WarnOfOtherUser(
         absl::StrCat("cannot send ", sys::SignalName(signal), " to ", lock_.command.front()));

@@ -86,7 +86,7 @@ class Supervisor {
   [[nodiscard]] BootClock::time_point GuardTime(BootClock::time_point kill) const;
   // Requires that the lock is lost or that TERM is due.
   [[nodiscard]] Loss CauseOfLoss(BootClock::time_point now) const;
-  void SignalCommand(int signal);
+  void SignalCommand(int signal, Child::Reach reach = Child::Reach::kWholeJob);
   void WarnOfOtherUser(const std::string& problem);
   void StartDraining();
   void TerminateRest(bool spares_handlers);

@@ -158,6 +158,32 @@ class ProcessGroupTest(unittest.TestCase):
                 self.assert_waits_for_the_tool(holder, 143)
                 self.assertTrue((self.folder / "cleaning").exists())
 
+    def start_a_server_and_signal_it(self, number: signal.Signals) -> subprocess.Popen[bytes]:
+        """The server has a helper in another session. After the signal, it runs until the test creates the file "exit"."""
+        for file in ("stopping", "exit"):
+            (self.folder / file).unlink(missing_ok=True)
+        holder = self.start(f"trap ': >stopping' TERM INT; setsid --fork {RUN_TOOL}; until [ -e exit ]; do sleep 0.02; done; true")
+        holder.send_signal(number)
+        self.await_file("stopping")
+        self.assertEqual(self.status(), "held")  # This also gives a signalled helper time to react.
+        self.assertFalse((self.folder / "cleaning").exists())
+        return holder
+
+    def test_a_forwarded_signal_spares_other_sessions_until_the_command_has_exited(self) -> None:
+        for number in signal.SIGTERM, signal.SIGINT:
+            with self.subTest(number):
+                holder = self.start_a_server_and_signal_it(number)
+                (self.folder / "exit").touch()
+                self.await_file("cleaning")
+                (self.folder / "finish").touch()
+                self.assertEqual(holder.wait(TIMEOUT), 0)
+                self.assertTrue((self.folder / "done").exists())
+
+    def test_a_loss_after_a_forwarded_signal_stops_other_sessions(self) -> None:
+        holder = self.start_a_server_and_signal_it(signal.SIGTERM)
+        self.cluster.ask("unlock", "a")
+        self.assertEqual((holder.wait(TIMEOUT), state_of(self.tool)), (122, "Z"))
+
     def test_ctrl_c_reaches_other_groups_again_and_again(self) -> None:
         holder = self.start(DAEMON.replace("sleep", "exec sleep"), at_terminal=True)
         os.write(self.keyboard, CTRL_C)
