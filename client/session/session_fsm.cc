@@ -279,7 +279,7 @@ bool SessionFsm::OnPush(LocalTime now, const FrameView& frame) {
       if (!Parse(frame, &ended) || session.is_zero()) return false;
       if (ended.session_id() != session.value()) return false;
       context_.OnEnded(ended.reason() == pb::SESSION_END_REASON_REVOKED
-                           ? "an operator ended the session"
+                           ? kEndedByOperator
                            : "the cluster ended the session");
       return true;
     }

@@ -23,6 +23,7 @@ using LinkId = StrongInt<struct LinkIdTag>;
 using OperationId = StrongInt<struct OperationIdTag>;
 
 inline constexpr char kUnlockedByOperator[] = "unlocked by an operator";
+inline constexpr char kEndedByOperator[] = "an operator ended the session";
 
 // The details of a grant. They are passed as one value from the server's reply to the caller's
 // lock, just as an AcquireSpec (acquire_spec.h) is passed from the call to the request.

@@ -41,6 +41,7 @@ std::string ElectCommand::Complete(const std::optional<std::vector<std::string>>
     return "--lock-delay cannot be combined with --again; leave out --again, and let a supervisor "
            "such as systemd restart lockctl";
   }
+  lock.is_election = true;
   const std::string wrong = TakeName(names.front(), 1, &lock.claims.emplace_back().name);
   return wrong.empty() ? TakeProgram(program) : absl::StrCat("NAME: ", wrong);
 }

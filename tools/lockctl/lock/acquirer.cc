@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/session/types.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/text.h"
 #include "protocol/open_with_acquire.h"
@@ -137,6 +138,7 @@ void Acquirer::Wait() {
 // A session is usually lost because this machine was asleep or cut off for too long.
 bool Acquirer::OnSetback(const absl::Status& why) {
   if (waits_since_.has_value() && TimeLeft() == kTry) return false;
+  if (why.message() == client::kEndedByOperator && !lock_.is_election) return false;
   if (!absl::IsAborted(why)) {
     if (!lock_.quiet && !IsSameFailure(why, connect_error_)) {
       PrintMessage(absl::StrCat(EscapeName(why.message()), "; trying again"));

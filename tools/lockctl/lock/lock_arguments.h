@@ -38,6 +38,7 @@ struct LockArguments {
   bool verbose = false;                     // Reports progress even if stderr is not a terminal.
   bool quiet = false;                       // Reports neither progress nor that the lock is busy.
   bool again = false;                       // After a loss, acquires the lock and runs again.
+  bool is_election = false;                 // Keeps waiting even if an operator ends the session.
   bool until_done = false;  // `acquire.at_least` applies only if the command succeeds.
   std::optional<internal::Period> period;  // Set only for `once`.
   int conflict_exit_status = kExitNotAcquired;
