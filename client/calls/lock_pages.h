@@ -33,8 +33,18 @@ class PageTaker {
   // Returns true if the access policy may have hidden records.
   [[nodiscard]] bool is_filtered() const { return is_filtered_; }
   void MarkFiltered() { is_filtered_ = true; }
+  // If set, Add fails with PermissionDenied for a list from which the policy may have hidden records.
+  void set_must_be_complete(bool must_be_complete) { must_be_complete_ = must_be_complete; }
+
+ protected:
+  [[nodiscard]] absl::Status CheckComplete() const {
+    if (!must_be_complete_ || !is_filtered_) return absl::OkStatus();
+    return absl::PermissionDeniedError(
+        "the policy lets you read only a part of this list; lockctl whoami shows your rights");
+  }
 
  private:
+  bool must_be_complete_ = false;
   bool is_filtered_ = false;
 };
 
@@ -45,7 +55,7 @@ class PageCollector final : public PageTaker<Record> {
  public:
   absl::Status Add(std::vector<Record> page) override {
     std::move(page.begin(), page.end(), std::back_inserter(records));
-    return absl::OkStatus();
+    return this->CheckComplete();
   }
   absl::Status StartOver() override {
     records.clear();

@@ -86,9 +86,10 @@ asio::awaitable<absl::Status> ReadPages(CallContext& call, typename List::Reques
 template <typename List>
 Async<std::vector<typename List::Record>> ReadList(CallContext& call,
                                                    typename List::Request request,
-                                                   ReadOptions options) {
+                                                   ReadOptions options, bool must_be_complete) {
   using Record = typename List::Record;
   PageCollector<Record> all;
+  all.set_must_be_complete(must_be_complete);
   const absl::Status status = co_await ReadPages<List>(call, request, options, &all);
   if (!status.ok()) co_return status;
   std::sort(all.records.begin(), all.records.end(),
@@ -124,7 +125,8 @@ template struct CallStarter<GetLockCall, absl::StatusOr<LockRecord>, std::string
 struct ListLocksCall : ReadCall {
   static Async<std::vector<LockRecord>> Run(CallContext& call, std::string prefix,
                                             ReadOptions options) {
-    return ReadList<LockList>(call, LocksWithPrefix(std::move(prefix)), options);
+    const bool must_be_complete = !prefix.empty();
+    return ReadList<LockList>(call, LocksWithPrefix(std::move(prefix)), options, must_be_complete);
   }
 };
 template struct CallStarter<ListLocksCall, absl::StatusOr<std::vector<LockRecord>>, std::string,
@@ -132,7 +134,7 @@ template struct CallStarter<ListLocksCall, absl::StatusOr<std::vector<LockRecord
 
 struct ListSessionsCall : ReadCall {
   static Async<std::vector<SessionRecord>> Run(CallContext& call, ReadOptions options) {
-    return ReadList<SessionList>(call, {}, options);
+    return ReadList<SessionList>(call, {}, options, /*must_be_complete=*/false);
   }
 };
 template struct CallStarter<ListSessionsCall, absl::StatusOr<std::vector<SessionRecord>>,

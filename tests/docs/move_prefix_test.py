@@ -79,11 +79,13 @@ class MovePrefixTest(unittest.TestCase):
         cluster.ask("policy", "set", "policy.toml")
         with cluster.client("billing-1").lock("billing/us/1") as lock:
             self.assertIn("only a part of this list", self.paste(blocks("sh")[2], status=1))
-            for command in ("sessions --complete", f"unlock --now --through-token {lock.token}"):
+            for command in ("sessions --complete", "list billing/ --json", f"unlock --now --through-token {lock.token}"):
                 done = cluster.lockctl(*command.split())
                 self.assertEqual((done.returncode, done.stdout), (4, ""), done.stderr)
-            self.assertEqual(cluster.ask("list", "billing/eu/", "--complete", "--json"), "[]\n")
-            self.assertEqual(cluster.ask("list", "billing/", "--json"), "[]\n")
+            self.assertEqual(cluster.ask("list", "billing/eu/", "--json"), "[]\n")
+            admin = cluster.client("admin")
+            self.assertRaisesRegex(lockd.Denied, "only a part of the prefix 'billing/'", admin.list, "billing/")
+            self.assertEqual([admin.list("billing/eu/"), admin.list()], [[], []])
 
     def test_never_two_holders_and_never_a_lower_token(self):
         self.target = SecureCluster(self, 3)  # The older cluster has the lower tokens.

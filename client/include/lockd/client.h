@@ -255,6 +255,8 @@ class Client {
   // void(absl::StatusOr<std::vector<LockRecord>>). Lists the held locks with this prefix, in order
   // of name. The list is read in pages, so a lock that is acquired or released during the call may
   // be missing. A free lock that is about to pass to a waiter can appear too, without holders.
+  // Fails with PermissionDenied unless the policy lets the client read the whole prefix. Only with an
+  // empty prefix does the list omit what the client may not read.
   template <typename CompletionToken = internal::DefaultToken>
   auto ListLocks(std::string prefix, ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::ListLocksCall, absl::StatusOr<std::vector<LockRecord>>>(

@@ -167,7 +167,8 @@ class Client(BaseClient):
     def list(self, prefix: Name = "") -> list[LockInfo]:
         """Returns the held and delayed locks whose names start with `prefix`, sorted by name.
 
-        The `value` of a holder may be missing from the result. Use `get` to read it.
+        The `value` of a holder may be missing from the result. Use `get` to read it. Raises `Denied` unless the policy
+        lets the client read the whole prefix. Without a prefix, the list omits what the client may not read.
         """
         return self._read(reads.list_locks(arguments.name_bytes(prefix, "prefix", 0)))
 

@@ -139,7 +139,7 @@ CLI::App& ListCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
                               "Lists the held and delayed locks, sorted by name.\n\n"
                               "A list of more than 10,000 locks is printed unsorted, as it "
                               "arrives. --timeout applies to each reply, not to the whole list.");
-  cli::AddText(app, "PREFIX", "TEXT", "list only names with this prefix",
+  cli::AddText(app, "PREFIX", "TEXT", "list only names with this prefix; implies --complete",
                [this](const std::string& text) { return TakeName(text, 0, &prefix); });
   AddCompleteFlag(app, &must_be_complete);
   AddReadFlags(app, arguments);
@@ -148,7 +148,7 @@ CLI::App& ListCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 
 int ListCommand::Run(const Arguments& arguments) const {
   LockList list(std::cout, arguments.json, cli::ScreenOf(STDOUT_FILENO));
-  list.set_must_be_complete(must_be_complete);
+  list.set_must_be_complete(must_be_complete || !prefix.empty());
   const auto status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
     ReadLockPages(client, prefix, &list, arguments.read, std::move(done));
   });

@@ -98,10 +98,7 @@ PrintedList<Record>::PrintedList(std::ostream& out, bool json, const cli::Screen
 
 template <typename Record>
 absl::Status PrintedList<Record>::Add(std::vector<Record> page) {
-  if (must_be_complete_ && this->is_filtered()) {
-    return absl::PermissionDeniedError(
-        "the policy lets you read only a part of this list; lockctl whoami shows your rights");
-  }
+  if (absl::Status complete = this->CheckComplete(); !complete.ok()) return complete;
   std::move(page.begin(), page.end(), std::back_inserter(records_));
   if (has_printed_ || records_.size() > sorted_max_) Write();
   return out_.good() ? absl::OkStatus() : absl::CancelledError("the output cannot be written");

@@ -36,8 +36,6 @@ class PrintedList final : public PageTaker<Record> {
   // Prints the remaining records and the end of the list.
   void End();
   void set_empty_text(std::string text) { empty_text_ = std::move(text); }
-  // If set, Add returns PermissionDenied for a list that the policy may have filtered.
-  void set_must_be_complete(bool must) { must_be_complete_ = must; }
   [[nodiscard]] bool has_printed() const { return has_printed_; }
 
  private:
@@ -51,7 +49,6 @@ class PrintedList final : public PageTaker<Record> {
   std::string empty_text_;
   std::vector<Record> records_;  // not yet printed
   bool has_printed_ = false;
-  bool must_be_complete_ = false;
   std::string source_;  // For a stale read, the line that reports the age of the data.
 };
 

@@ -5,6 +5,7 @@ from typing import Any, TypeVar
 
 from .. import lock_pb2 as pb
 from .. import records
+from ..errors import Denied
 from ..records import Event, Holder, LockInfo
 from . import wire
 from .link import LONG_POLL
@@ -38,7 +39,10 @@ def _pages(prefix: bytes, each_hold: bool = False, whole_name: bool = False) -> 
 
 
 def _list(prefix: bytes) -> Read[list[Any]]:
-    found = {record.lock_id: record for page in (yield from _pages(prefix)) for record in page.locks}
+    pages = yield from _pages(prefix)
+    if prefix and any(page.is_filtered for page in pages):
+        raise Denied(f"the policy lets you read only a part of the prefix '{wire.text(prefix)}'; lockctl whoami shows your rights")
+    found = {record.lock_id: record for page in pages for record in page.locks}
     return [found[name] for name in sorted(found)]
 
 
