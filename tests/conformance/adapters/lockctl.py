@@ -102,7 +102,7 @@ def main() -> None:
     requests: dict[str, Request] = {}
     # Each hold has its own process, and TERM cannot be taken back.
     emit("ready", "early-close", "election", "exit", "future", "hand-on", "mutex", "one-cluster", "one-process", "ownership",
-         "patience", "recovery")
+         "patience", "recovery", "requeue")
     for command in read_commands():
         match command:
             case Open():

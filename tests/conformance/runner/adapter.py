@@ -16,9 +16,9 @@ from .verdicts import TIMEOUT, Rule, Violation, poll
 # "hand-on" is form=handed-on, and "descriptor-limit" notices a lack of descriptors before a socket fails.
 OPTIONAL_FEATURES = frozenset({"descriptor-limit", "early-close", "election", "exit", "future", "hand-on", "mutex", "native",
                                "once", "one-cluster", "patience", "term", "term-options"})
-# "one-process" has all clients in the adapter's own process.
+# "one-process" has all clients in the adapter's own process. "requeue" keeps waiting after an operator has ended the session.
 FEATURES = OPTIONAL_FEATURES | {"at-least", "background", "cancel", "dialling", "grace", "jeopardy", "log", "max-hold",
-                                "one-process", "ownership", "pause", "recovery", "reload", "renewal", "tls"}
+                                "one-process", "ownership", "pause", "recovery", "reload", "renewal", "requeue", "tls"}
 
 # Receives the event and the fields after the id, on the adapter's reader thread.
 Listener = Callable[[str, list[str]], None]

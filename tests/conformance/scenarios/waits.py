@@ -53,7 +53,7 @@ def waiter_outlives_session(run: Run) -> None:
     run.hand_over(blocker, waiters)
 
 
-@scenario()
+@scenario(needs=["requeue"])
 def waiter_keeps_its_limit(run: Run) -> None:
     """A new session neither ends the wait nor restarts its limit."""
     wait = 3 * _LATENESS_MAX
