@@ -212,6 +212,12 @@ std::optional<IssuedCertificate> ReadIssued(const std::string& pem, const Certif
       .validity = validity};
 }
 
+std::optional<tls::Validity> ReadValidity(const std::string& pem) {
+  const Certificate certificate = FirstCertificate(pem);
+  if (certificate == nullptr) return std::nullopt;
+  return tls::ValidityOf(certificate.get());
+}
+
 absl::StatusOr<std::string> MakeRevocationList(const RevokedSerials& revoked,
                                                const CertifiedKey& authority) {
   Certificate issuer;

@@ -44,6 +44,9 @@ struct IssuedCertificate {
 [[nodiscard]] std::optional<IssuedCertificate> ReadIssued(const std::string& pem,
                                                           const CertifiedKey& authority);
 
+// Returns the validity of the first certificate in `pem`, or nullopt if there is none.
+[[nodiscard]] std::optional<tls::Validity> ReadValidity(const std::string& pem);
+
 // Maps serial numbers to the time of their revocation, in seconds since the epoch.
 using RevokedSerials = std::map<std::string, int64_t>;
 // The list is valid for as long as the CA.

@@ -31,6 +31,8 @@ using Kind = CertificateRequest::Kind;
 constexpr const char* kLocalHosts[] = {"localhost", "127.0.0.1", "::1"};
 constexpr char kListFile[] = "authority.crl";
 constexpr char kRecordFile[] = "issued.txt";
+constexpr char kReplaceAuthority[] =
+    "; to replace the CA, follow \"Replacing the CA\" in docs/reference/operations.md";
 constexpr int64_t kDaySeconds = 86'400;
 
 // Client names are restricted because they are used as file names.
@@ -235,18 +237,27 @@ class CertificatesRun {
       names.insert(issued->request.kind == Kind::kNode ? "node" : issued->request.common_name);
     }
     const int64_t now = std::time(nullptr);
+    const std::optional<tls::Validity> of_authority = ReadValidity(authority_.certificate);
+    if (of_authority && of_authority->IsDueForRenewal(now)) {
+      absl::StrAppend(&notes_, "warning: ", DescribeEnd("authority", *of_authority, now),
+                      kReplaceAuthority, "\n");
+    }
     for (const std::string& name : names) {
       const std::optional<IssuedCertificate> issued =
           ReadIssued(folder_.Read(name + ".crt").value_or(""), authority_);
       if (!issued || !issued->validity.IsDueForRenewal(now)) continue;
       if (record_.revoked().contains(issued->serial)) continue;
-      const int64_t end = issued->validity.end;
-      absl::StrAppend(
-          &notes_, "warning: ", folder_.PathOf(name + ".crt"), now < end ? " expires" : " expired",
-          " at ",
-          absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(end), absl::UTCTimeZone()),
-          "; to replace it, run this again with --renew ", name, "\n");
+      absl::StrAppend(&notes_, "warning: ", DescribeEnd(name, issued->validity, now),
+                      "; to replace it, run this again with --renew ", name, "\n");
     }
+  }
+
+  [[nodiscard]] std::string DescribeEnd(const std::string& name, const tls::Validity& validity,
+                                        int64_t now) const {
+    return absl::StrCat(folder_.PathOf(name + ".crt"), now < validity.end ? " expires" : " expired",
+                        " at ",
+                        absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(validity.end),
+                                         absl::UTCTimeZone()));
   }
 
   // Fails if the existing node.crt does not cover all hosts. Success would wrongly suggest that the
@@ -279,6 +290,13 @@ class CertificatesRun {
   }
 
   absl::Status Issue(const std::string& name, CertificateRequest request) {
+    const int64_t now = std::time(nullptr);
+    const std::optional<tls::Validity> of_authority = ReadValidity(authority_.certificate);
+    if (of_authority && of_authority->end <= now) {
+      return absl::FailedPreconditionError(
+          absl::StrCat(DescribeEnd("authority", *of_authority, now),
+                       ", so no node or client would accept a new certificate", kReplaceAuthority));
+    }
     if (options_.days != 0) request.valid_seconds = options_.days * kDaySeconds;
     absl::StatusOr<CertifiedKey> pair = MakeCertificate(request, authority_);
     if (!pair.ok()) return pair.status();

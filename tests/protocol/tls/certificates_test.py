@@ -481,6 +481,23 @@ class ExpiryTest(unittest.TestCase):
         self.assertRegex(report(), r"\Awarning: .*/late.crt expires at .* --renew late\n\Z")
         self.assertNotIn("warning", report("--renew", "late"))
 
+    def test_lockd_certificates_names_a_ca_that_is_due_and_refuses_an_expired_one(self) -> None:
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+        def run(seconds: int, *flags: str) -> subprocess.CompletedProcess[str]:
+            ca = pki.Authority(seconds=seconds, age=364 * pki.DAY)
+            ca.save(folder, "authority")
+            self.node = ca.node().save(folder, "node")
+            return subprocess.run([BIN / "lockd", "certificates", folder, *flags], capture_output=True, text=True, check=False)
+
+        self.assertRegex(run(pki.DAY, "--renew=node").stdout, r"(?s)renewed.*warning: \S*/authority.crt expires at .*Replacing the CA")
+        self.assertRegex(run(-60).stdout, r"warning: \S*/authority.crt expired at .*Replacing the CA")
+        for flag in "--renew=node", "--clients=new":
+            refused = run(-60, flag)
+            self.assertNotEqual(refused.returncode, 0, refused.stdout)
+            self.assertRegex(refused.stderr, r"authority.crt expired at .*Replacing the CA")
+            self.assertEqual(((folder / "node.crt").read_bytes(), (folder / "new.crt").exists()), (self.node.pem, False))
+
     def test_a_ca_that_is_renewed_with_its_key_ends_the_warning(self) -> None:
         cluster = PkiCluster(self, 1, ca=pki.Authority(seconds=10 * pki.DAY, age=3650 * pki.DAY))
         cluster.await_problem("authority_expiring")
