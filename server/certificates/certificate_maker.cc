@@ -29,6 +29,7 @@ using tls::Bio;
 using tls::Certificate;
 using tls::Key;
 using tls::TextOf;
+using Name = std::unique_ptr<X509_NAME, tls::FreeWith<X509_NAME_free>>;
 using Names = std::unique_ptr<GENERAL_NAMES, tls::FreeWith<GENERAL_NAMES_free>>;
 using Integer = std::unique_ptr<ASN1_INTEGER, tls::FreeWith<ASN1_INTEGER_free>>;
 using Time = std::unique_ptr<ASN1_TIME, tls::FreeWith<ASN1_TIME_free>>;
@@ -164,9 +165,11 @@ absl::StatusOr<CertifiedKey> MakeCertificate(const CertificateRequest& request,
   X509_gmtime_adj(X509_getm_notBefore(made), -kEarlySeconds);
   X509_gmtime_adj(X509_getm_notAfter(made), request.valid_seconds);
   X509_set_pubkey(made, key.get());
-  X509_NAME_add_entry_by_NID(X509_get_subject_name(made), NID_commonName, MBSTRING_UTF8,
+  const Name subject(X509_NAME_new());
+  X509_NAME_add_entry_by_NID(subject.get(), NID_commonName, MBSTRING_UTF8,
                              reinterpret_cast<const unsigned char*>(name.data()),
                              static_cast<int>(name.size()), -1, 0);
+  X509_set_subject_name(made, subject.get());
   X509_set_issuer_name(made, X509_get_subject_name(signer));
 
   AddExtension(made, signer, NID_basic_constraints,
