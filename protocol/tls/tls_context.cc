@@ -80,9 +80,17 @@ absl::Status UseCertificate(SSL_CTX* context, const TlsTexts& texts, const TlsFi
   if (chain.size() == 1) UseIntermediatesOfAuthority(context);
   const absl::StatusOr<Key> key = ReadKey(texts.key, files.key);
   if (!key.ok()) return key.status();
-  if (X509_check_private_key(own, key->get()) != 1 ||
-      SSL_CTX_use_PrivateKey(context, key->get()) != 1) {
+  const auto has_key = [&key](const Certificate& each) {
+    return X509_check_private_key(each.get(), key->get()) == 1;
+  };
+  if (!has_key(chain.front()) || SSL_CTX_use_PrivateKey(context, key->get()) != 1) {
+    const bool is_misplaced = std::any_of(chain.begin() + 1, chain.end(), has_key);
     ERR_clear_error();
+    if (is_misplaced) {
+      return Invalid(
+          "certificate", files.certificate,
+          "the key's certificate must be the first in the file, before those of the CAs");
+    }
     return Invalid("key", files.key, absl::StrCat("does not belong to ", files.certificate));
   }
   return absl::OkStatus();

@@ -28,6 +28,8 @@ TEST(TlsContext, SaysWhichFileIsWrongAndWhy) {
       {{"", node.key, authority}, "certificate n.crt: contains no certificate"},
       {{node.certificate, "rubbish", authority}, "key n.key: contains no private key"},
       {{node.certificate, expired.key, authority}, "key n.key: does not belong to n.crt"},
+      {{authority + node.certificate, node.key, authority},
+       "certificate n.crt: the key's certificate must be the first"},
       {{node.certificate, node.key, node.key}, "authority a.crt: contains no certificate"},
       {{node.certificate, node.key, node.certificate}, "a.crt: contains a certificate, but not"},
       {{node.certificate, node.key, authority + authority.substr(0, 100)},
