@@ -180,7 +180,7 @@ absl::Status Complete(Config& config, const Typed& typed, const Knobs& knobs) {
 
 absl::StatusOr<std::vector<state::Member>> ParsePeers(absl::string_view text) {
   std::vector<state::Member> peers;
-  for (absl::string_view part : absl::StrSplit(text, ',')) {
+  for (absl::string_view part : absl::StrSplit(text, ',', absl::SkipWhitespace())) {
     part = absl::StripAsciiWhitespace(part);  // "1=a:1, 2=b:1"
     const std::pair<absl::string_view, absl::string_view> fields =
         absl::StrSplit(part, absl::MaxSplits('=', 1));
@@ -208,7 +208,7 @@ absl::StatusOr<std::vector<state::Member>> ParsePeers(absl::string_view text) {
           absl::StrCat("node ", peers[i].node_id, " is listed twice"));
     }
   }
-  if (peers.size() > kPeersMax) {
+  if (peers.empty() || peers.size() > kPeersMax) {
     return absl::InvalidArgumentError(
         absl::StrCat(peers.size(), " nodes; a new cluster has 1 to ", kPeersMax));
   }

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "protocol/limits.h"
@@ -196,6 +197,7 @@ void AddNames(CLI::App* command, const std::string& flag, std::vector<std::strin
               const std::string& help) {
   const auto split = [names](const std::string& list) {
     *names = absl::StrSplit(list, ',', absl::SkipWhitespace());
+    for (std::string& name : *names) absl::StripAsciiWhitespace(&name);
   };
   command->add_option_function<std::string>(flag, split, help)->type_name("NAME,...");
 }

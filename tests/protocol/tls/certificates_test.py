@@ -591,7 +591,7 @@ class OtherAuthoritiesTest(unittest.TestCase):
 class CommandTest(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.run_command("--hosts=node-a,10.0.0.3", "--clients=alice,bob", "--days=30")
+        self.run_command("--hosts=node-a, 10.0.0.3", "--clients=alice, bob,", "--days=30")
 
     def run_command(self, *flags: str, status: int = 0) -> str:
         done = subprocess.run([BIN / "lockd", "certificates", self.folder, *flags], capture_output=True, text=True, check=False)

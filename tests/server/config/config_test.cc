@@ -34,6 +34,12 @@ TEST(Config, WithoutFlagsIsADurableSingleNodeOnLoopback) {
   EXPECT_EQ(FormatPeers(parsed.config.peers), "1=127.0.0.1:7421");
 }
 
+TEST(Config, PeersMayEndWithAComma) {
+  EXPECT_EQ(FormatPeers(Parse({"--node-id", "1", "--peers", "1=a:1,2=b:1, "}).config.peers),
+            "1=a:1,2=b:1");
+  EXPECT_EQ(Parse({"--node-id", "1", "--peers", ","}).exit_status, 2);
+}
+
 TEST(Config, PeersComeOutAscending) {
   const ParsedCommandLine parsed = Parse({"--node-id", "2", "--peers", "3=c:1,1=a:1,2=[::1]:7421"});
   ASSERT_TRUE(parsed.run) << parsed.text;
