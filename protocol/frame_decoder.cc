@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/crc32c.h"
+#include "protocol/proxy_header.h"
 
 namespace lockd {
 
@@ -30,6 +31,9 @@ FrameDecoder::Result FrameDecoder::Next(FrameView* frame) {
   if (rest.size() < sizeof(uint32_t)) return Result::kNeedMore;
   const uint32_t length = LoadLittle<uint32_t>(rest.data());
   if (length < kFrameHeaderBytes || length > frame_bytes_max_) {
+    if (StartsWithProxyHeader(rest)) {
+      return Fail(absl::InvalidArgumentError(absl::StrCat("the peer ", kSendsProxyHeader)));
+    }
     return Fail(absl::InvalidArgumentError(absl::StrCat(
         "frame length ", length, " is not within ", kFrameHeaderBytes, "..", frame_bytes_max_)));
   }

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "protocol/proxy_header.h"
 #include "server/net/connection_errors.h"
 #include "server/net/listener.h"
 
@@ -147,6 +148,10 @@ class Handshakes::Attempt : public std::enable_shared_from_this<Attempt> {
       if (first == tls::FirstBytes::kTooFew) {
         WaitReadable();
         return;
+      }
+      if (StartsWithProxyHeader(received_)) {
+        address_ = RemoteAddressOf(socket_);
+        return End(absl::UnauthenticatedError(kSendsProxyHeader));
       }
       if (first == tls::FirstBytes::kOther) {
         End(SecuredSocket{std::move(socket_), nullptr, std::move(received_)});

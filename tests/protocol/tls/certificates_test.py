@@ -406,6 +406,18 @@ class WrongFilesTest(unittest.TestCase):
         self.assertTrue(is_open(kept))
         cluster.await_problem("tls_files_rejected")
 
+    def test_a_proxy_header_is_named(self) -> None:
+        for header in b"PROXY TCP4 192.0.2.1 192.0.2.2 50000 7420\r\n", b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\0":
+            secure, plain = SecureCluster(self, 1, SMALL), Cluster(self, 1, SMALL)
+            replies = []
+            for cluster in secure, plain:
+                host, port = cluster.endpoints[0].rsplit(":", 1)
+                with socket.create_connection((host, int(port)), TIMEOUT) as connection:
+                    connection.sendall(header)
+                    replies.append(connection.makefile("rb").read())
+            self.assertTrue(eventually(lambda: "sends a PROXY protocol header" in secure.log(0)), secure.log(0))
+            self.assertIn(b"sends a PROXY protocol header", replies[1])
+
     def test_both_sides_explain_a_mix_of_plain_and_tls_nodes(self) -> None:
         cluster = Cluster(self, 3, SMALL)
         ca = pki.Authority()
