@@ -150,7 +150,7 @@ std::optional<ConnectionPool::Found> ConnectionPool::OnBytes(LocalTime now, Link
     const FrameDecoder::Result result = connection->decoder.Next(&frame);
     if (result == FrameDecoder::Result::kNeedMore) break;
     if (result == FrameDecoder::Result::kError) {
-      Fail(now, *connection, kNotLockd);
+      Fail(now, *connection, kNotLockd, Permanence::kPermanent);
       break;
     }
     // A connection that was taken back may still carry replies and pushes.
@@ -172,7 +172,7 @@ std::optional<NodeHello> ConnectionPool::ReadHello(LocalTime now, Connection& co
     Fail(now, connection, reason.message(), PermanenceOf(reason, /*is_before_hello=*/true),
          /*is_refused=*/reason.code() == pb::ERROR_CODE_RESOURCE_EXHAUSTED);
   } else if (!hello) {
-    Fail(now, connection, kNotLockd);
+    Fail(now, connection, kNotLockd, Permanence::kPermanent);
   } else if (hello->version < kProtocolVersionMin || hello->version > kProtocolVersionMax) {
     Fail(now, connection, OtherVersion(hello->version));
   } else if (!hello->has_feature_level) {

@@ -59,6 +59,10 @@ class LockFlagsTest(LockctlTest):
             with self.subTest(line):
                 self.assertIn(text, self.start("lock", *line.split()).exits(2).err)
 
+    def test_the_http_port_of_a_node_ends_a_wait_at_once(self) -> None:
+        job = self.start("lock", "a", "--wait=1h", f"--endpoints={self.cluster.sites[0]}", "--", "true")
+        self.assertIn("this is not the client port", job.exits(123).err)
+
     def test_quiet_hides_a_busy_lock_but_no_error(self) -> None:
         self.hold("a")
         self.assertIn("a is held by", self.start("lock", "a", "--try", "-E0", "--", "false").exits(0).err)
