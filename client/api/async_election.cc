@@ -100,6 +100,7 @@ asio::awaitable<absl::Status> RunCampaigns(Client& client, const std::string& na
     const bool has_resigned = lead.held();
     if ((!has_resigned || is_cancelled()) && IsCancellation(error)) error = nullptr;
     if (campaign.session) {
+      internal::FinishHolds(campaign.session);
       const absl::Status left = co_await campaign.session.Close(asio::use_awaitable);
       internal::WarnIfUnconfirmed(campaign.session, left);
     }

@@ -110,7 +110,7 @@ WaitResult WaitForLock(const std::shared_ptr<SessionSource>& source, LockRequest
   });
   WatchForExitOncePerThread();
   if (!result.has_value()) return ClientHasEnded();
-  if (const auto& hold = StateOf(result->acquired.lock)) hold->OnReturnedByBlockingCall();
+  if (const auto& hold = StateOf(result->acquired.lock)) hold->is_blocking = true;
   return *std::move(result);
 }
 

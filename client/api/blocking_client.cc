@@ -4,7 +4,6 @@
 #include <chrono>
 #include <functional>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "client/api/blocking_call.h"
@@ -66,7 +65,7 @@ AcquireResult WaitForGrant(const std::shared_ptr<internal::SessionOwner>& sessio
   });
   internal::WatchForExitOncePerThread();
   if (!result.has_value()) return internal::ResultOf(AcquireStatus::kSessionLost, kClientEnded);
-  if (const auto& hold = internal::StateOf(result->lock)) hold->OnReturnedByBlockingCall();
+  if (const auto& hold = internal::StateOf(result->lock)) hold->is_blocking = true;
   return *std::move(result);
 }
 
@@ -103,11 +102,9 @@ BlockingClient::~BlockingClient() {
     client::NeverDestroy(on_exit_);
   }
   if (must_not_post) return;
-  const auto close = [shared = shared_, is_exit,
-                      self = std::this_thread::get_id()](std::function<void()> done) {
-    boost::asio::post(shared->loop.strand, [shared, is_exit, self, done = std::move(done)] {
-      shared->CloseAll(self, /*keeps_holds=*/is_exit, done);
-    });
+  const auto close = [shared = shared_](std::function<void()> done) {
+    boost::asio::post(shared->loop.strand,
+                      [shared, done = std::move(done)] { shared->CloseAll(done); });
   };
   const auto abandon = [shared = shared_] {
     boost::asio::post(shared->loop.strand, [shared] { shared->AbandonAll(); });
@@ -160,7 +157,7 @@ absl::StatusOr<BlockingResumedSession> BlockingClient::ResumeSessionOrStop(
       });
   if (!resumed.ok()) return resumed.status();
   for (const DistributedLock& lock : resumed->locks) {
-    internal::StateOf(lock)->OnReturnedByBlockingCall();
+    internal::StateOf(lock)->is_blocking = true;
   }
   return BlockingResumedSession{.session = BlockingSession(std::move(resumed->session)),
                                 .locks = std::move(resumed->locks)};

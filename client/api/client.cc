@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -158,8 +157,13 @@ std::shared_ptr<ClientShared> MakeClientShared(const asio::any_io_executor& exec
                                         std::move(checked), background, RandomSeed());
 }
 
-void ClientShared::CloseAll(std::thread::id closer, bool keeps_holds,
-                            absl::AnyInvocable<void()> done) {
+void FinishHolds(const Session& session) {
+  const std::shared_ptr<SessionCore>& core = Internals::OwnerOf(session)->core();
+  if (core->validity()->process.IsInherited()) return;
+  core->Submit(SessionCore::OtherCall{[](SessionCore& target) { target.OnHoldsFinished(); }});
+}
+
+void ClientShared::CloseAll(absl::AnyInvocable<void()> done) {
   // Runs `done` when the last close lets go of it.
   struct Last {
     explicit Last(absl::AnyInvocable<void()> to_run) : run(std::move(to_run)) {}
@@ -174,10 +178,7 @@ void ClientShared::CloseAll(std::thread::id closer, bool keeps_holds,
   const auto last = std::make_shared<Last>(std::move(done));
   for (const std::weak_ptr<SessionCore>& weak : sessions) {
     const std::shared_ptr<SessionCore> core = weak.lock();
-    if (core == nullptr) continue;
-    if (keeps_holds) core->LeaveIfHolding();
-    core->LeaveIfUsedBeside(closer);
-    core->Close([last](const absl::Status&) {});
+    if (core != nullptr) core->Close([last](const absl::Status&) {});
   }
 }
 

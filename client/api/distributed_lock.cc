@@ -89,10 +89,6 @@ LockMode DistributedLock::mode() const {
   return hold_ == nullptr ? LockMode::kExclusive : hold_->mode.load(std::memory_order_acquire);
 }
 
-void DistributedLock::hand_on() {
-  if (hold_ != nullptr) hold_->is_handed_on = true;
-}
-
 ReleaseStatus DistributedLock::Release() {
   DistributedLock lock = std::move(*this);
   if (lock.context_.background == nullptr) {

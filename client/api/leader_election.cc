@@ -68,6 +68,7 @@ absl::Status LeaderElection::Run(std::chrono::milliseconds pause, const Step& st
       const BlockingSession session = internal::Internals::Blocking(campaign.session);
       // This also runs if a step throws.
       const absl::Cleanup resign = [&session] {
+        internal::FinishHolds(session.async());
         internal::WarnIfUnconfirmed(session.async(), session.Close());
       };
       if (ended.ok()) {

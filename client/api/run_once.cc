@@ -177,6 +177,7 @@ PeriodResult RunOncePerPeriod(BlockingClient& client, const std::string& name,
     internal::ReleaseAndWait(*internal::Internals::LoopOf(client), internal::StateOf(lock), {},
                              /*is_unused=*/true);
   }
+  internal::FinishHolds(turn.session);
   const bool has_replied = session.Close().ok();  // Otherwise the session expires after its TTL.
   // A queued request also times out if the cluster has died, and the other run with it.
   if (turn.acquired.status == AcquireStatus::kTimedOut && !has_replied) {
@@ -201,6 +202,7 @@ RunOnceResult RunOnceOrStop(BlockingClient& client, const std::string& name, mil
   const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(std::move(of_job), stop);
   if (!session.ok()) return Unavailable(session.status());
   RunOnceResult result = RunIn(*session, client, name, period, job, options.until_done, stop);
+  internal::FinishHolds(session->async());
   session->Close().IgnoreError();  // if this fails, the session expires after its TTL
   return result;
 }

@@ -1,12 +1,10 @@
 #include "client/c/c_client.h"
 
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "absl/status/status.h"
 #include "client/api/blocking_call.h"
-#include "client/api/process_exit.h"
 #include "client/mutex/lock_deadline.h"
 #include "protocol/base/blocked_signals.h"
 
@@ -52,16 +50,6 @@ Outcome CClient::Acquire(const LockRequest& request, const std::stop_token& stop
 
 void CClient::Close() {
   is_closed_ = true;
-  // During exit(), the destructor would also keep this thread's locks, whose end it has asked for.
-  if (const auto& source = sessions_.source();
-      internal::IsRunningExit() && !source->shared()->process.IsInherited()) {
-    source->shared()->loop.Post([source, self = std::this_thread::get_id()] {
-      const auto session = source->Find();
-      if (session == nullptr) return;
-      session->LeaveIfUsedBeside(self);
-      session->Close(nullptr);
-    });
-  }
   client_.reset();
 }
 

@@ -61,10 +61,7 @@ Outcome CLock::Convert(LockMode mode, std::chrono::milliseconds wait, const std:
 
 void CLock::HandOn() {
   const std::shared_lock guard(lock_mutex_);
-  if (const auto& hold = internal::StateOf(lock_)) {
-    hold->thread = 0;
-    hold->is_handed_on = true;
-  }
+  if (const auto& hold = internal::StateOf(lock_)) hold->thread = 0;
 }
 
 Outcome CLock::Release() {

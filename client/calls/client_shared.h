@@ -10,7 +10,6 @@
 #include <memory>
 #include <stop_token>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -43,9 +42,8 @@ struct ClientShared {
         random(seed) {}
 
   // Ends all sessions that were opened here; `done` (on the loop) when all are closed or have given
-  // up. A session is left to expire if a thread other than `closer` may use its holds, or, with
-  // `keeps_holds`, if it has any.
-  void CloseAll(std::thread::id closer, bool keeps_holds, absl::AnyInvocable<void()> done);
+  // up. A session that has holds is left to expire.
+  void CloseAll(absl::AnyInvocable<void()> done);
   // After CloseAll, completes all remaining operations without waiting for the cluster.
   void AbandonAll();
 
@@ -103,6 +101,10 @@ struct Internals {
   }
   static BlockingSession Blocking(Session session) { return BlockingSession(std::move(session)); }
 };
+
+// Lets the next Close of `session` also end the holds that were not released. Only such a close can
+// report work that was cut off, and it saves a commit. The work under them must have ended.
+void FinishHolds(const Session& session);
 
 // What lockctl needs beyond SessionOptions.
 struct OpenTerms {

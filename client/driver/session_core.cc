@@ -168,6 +168,7 @@ void SessionCore::SetValue(OperationId hold, std::string value, Completion<SetVa
 }
 
 void SessionCore::Close(Completion<absl::Status> done) {
+  if (!are_holds_finished_) LeaveIfHolding();
   validity_->is_ended_by_program = true;
   if (done) close_done_.push_back(std::move(done));
   const LocalTime now = CatchUp();
@@ -188,24 +189,18 @@ void SessionCore::CloseWhenUnused(Completion<absl::Status> done) {
 }
 
 void SessionCore::LeaveIfHolding() {
-  if (holds_.empty()) return;
-  NeverGiveBack();
+  if (fsm_.is_over()) return;
+  holds_.ForEach([this](HoldState& hold) {
+    is_leaving_ = true;
+    WarnOfLoss(*loop_.warnings, hold,
+               "its client or session was closed first, so it stays blocked for up to the TTL; "
+               "release locks before you close");
+  });
+  if (!is_leaving_) return;
   validity_->is_ended_by_program = true;
   CancelWaits();
   fsm_.OnLost(BootClock::Read());
   Flush();
-}
-
-void SessionCore::LeaveIfUsedBeside(std::thread::id closer) {
-  bool is_used = false;
-  holds_.ForEach([&](const HoldState& hold) { is_used |= hold.MayBeUsedBeside(closer); });
-  if (!is_used || fsm_.is_over()) return;
-  holds_.ForEach([this](HoldState& hold) {
-    WarnOfLoss(*loop_.warnings, hold,
-               "its client was closed while another thread may use a lock of its session, so that "
-               "session is left to expire");
-  });
-  LeaveIfHolding();
 }
 
 void SessionCore::ForEachWait(absl::FunctionRef<void(const HoldState&, LocalTime)> function) {
@@ -446,7 +441,10 @@ void SessionCore::Publish(LocalTime now, const SessionActions& actions) {
 
 void SessionCore::CompleteAcquire(client::AcquireDone& acquired) {
   AcquireCall call = acquires_.Take(acquired.operation);
-  if (call.hold == nullptr) return;                            // of a session that is taken over
+  if (call.hold == nullptr) return;  // of a session that is taken over
+  if (is_leaving_ && acquired.status == AcquireStatus::kCancelled) {
+    acquired.status = AcquireStatus::kSessionLost;
+  }
   const SessionOwner* const owner = call.hold->session.get();  // null unless granted
   call.done({.status = acquired.status,
              .lock = owner != nullptr ? DistributedLock(owner->context(), std::move(call.hold))

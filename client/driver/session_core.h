@@ -136,17 +136,15 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void CancelWaits();  // all acquires and conversions
   void Release(ReleaseCall&& call);
   void SetValue(client::OperationId hold, std::string value, Completion<SetValueStatus> done);
+  // If the program still has holds, the session is lost instead, because work may run under them.
   void Close(Completion<absl::Status> done);
   // Closes the session as soon as it is unused. `done` runs when it has ended in any way.
   void CloseWhenUnused(Completion<absl::Status> done);
   // Sets what the close reports. The default is kUnused, and each grant changes it to kUsed.
   void set_hold_use(client::HoldUse use) { hold_use_ = use; }
   void NeverGiveBack() { may_give_back_ = false; }
-  // If the program still has holds, cancels the waits and drops the connection, so that the holds
-  // last until the session expires. The program sees them as lost.
-  void LeaveIfHolding();
-  // Does that, with a warning, if a thread other than `closer` may be working under a hold.
-  void LeaveIfUsedBeside(std::thread::id closer);
+  // No work runs under the holds any more, so Close may end them.
+  void OnHoldsFinished() { are_holds_finished_ = true; }
   // Closes the session without waiting for a reply, and completes every pending operation.
   void Abandon();
   // Called when the io_context shuts down. Destroys the pending handlers without calling them.
@@ -200,6 +198,9 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void CompleteClose(bool acknowledged);
   void WarnOfDroppedHolds();
   // Called after each flush of a session that is over.
+  // If the program still has holds, cancels the waits and drops the connection, so that the holds
+  // last until the session expires or is given back. The program sees them as lost.
+  void LeaveIfHolding();
   void GiveBackIfDropped();
   [[nodiscard]] bool IsUnused() ABSL_LOCKS_EXCLUDED(inbox_mutex_);
   // Returns the time for the next call.
@@ -226,6 +227,8 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   bool is_end_observed_ = false;
   bool is_close_unconfirmed_ = false;
   bool may_give_back_ = true;
+  bool are_holds_finished_ = false;
+  bool is_leaving_ = false;  // see LeaveIfHolding
   client::HoldUse hold_use_ = client::HoldUse::kUnused;
   uint64_t unreleased_grants_ = 0;  // The cluster has not confirmed a release of these.
   uint64_t dropped_holds_ = 0;      // The same, for releases whose result nobody receives.
@@ -291,6 +294,7 @@ void ObserveHold(const HoldState& hold, std::shared_ptr<HoldObserver> observer);
 // These call the functions of SessionCore for the session of `lock`, unless `lock` is empty.
 void SetHoldUse(const DistributedLock& lock, client::HoldUse use);
 void NeverGiveBack(const DistributedLock& lock);
+void CloseSessionOf(const DistributedLock& lock);
 
 // Returns a result without a lock.
 [[nodiscard]] inline AcquireResult ResultOf(AcquireStatus status, std::string message = {}) {

@@ -144,6 +144,12 @@ void NeverGiveBack(const DistributedLock& lock) {
   }
 }
 
+void CloseSessionOf(const DistributedLock& lock) {
+  if (const std::shared_ptr<HoldState>& hold = StateOf(lock)) {
+    hold->session->core()->Submit(OtherCall{[](SessionCore& target) { target.Close(nullptr); }});
+  }
+}
+
 void WaitForLoss(const std::shared_ptr<HoldState>& hold, asio::cancellation_slot slot,
                  Completion<absl::Status> done) {
   if (hold->validity->process.IsInherited()) {

@@ -14,7 +14,6 @@
 #include <memory>
 #include <stop_token>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include <lockd/outcomes.h>
@@ -167,15 +166,6 @@ struct HoldState {
   [[nodiscard]] bool WasLost() const {
     return hold_deadline.Get().is_zero() || validity->deadline.Get().is_zero();
   }
-  void OnReturnedByBlockingCall() {
-    is_blocking = true;
-    acquirer.store(std::this_thread::get_id(), std::memory_order_relaxed);
-  }
-  // Returns whether code in a thread other than `self` may be working under the hold.
-  [[nodiscard]] bool MayBeUsedBeside(std::thread::id self) const {
-    const std::thread::id user = acquirer.load(std::memory_order_relaxed);
-    return is_handed_on || (user != self && user != std::thread::id());
-  }
   // Requires WasLost().
   [[nodiscard]] const char* WhyLost() const {
     if (is_revoked.load(std::memory_order_relaxed)) return client::kUnlockedByOperator;
@@ -214,9 +204,7 @@ struct HoldState {
   std::atomic<uint64_t> token{0};
   std::atomic<uint64_t> fence_floor{0};
   std::atomic<uint64_t> acquire{0};
-  std::atomic<uint64_t> thread{0};          // the LockingThread that the hold belongs to, or zero
-  std::atomic<std::thread::id> acquirer{};  // set only by a blocking call
-  std::atomic<bool> is_handed_on{false};
+  std::atomic<uint64_t> thread{0};  // the LockingThread that the hold belongs to, or zero
   // Of a maximum hold; lost as soon as the hold ends in any way.
   SharedDeadline hold_deadline{LocalTime(0)};
   std::atomic<bool> is_revoked{false};  // by an operator; set before hold_deadline is lost

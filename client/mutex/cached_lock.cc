@@ -144,6 +144,10 @@ class CachedHold {
     if ((word_.fetch_or(kTaken | kWanted) & kTaken) == 0) EndAndLookAround();
   }
 
+  [[nodiscard]] bool is_used_by_another_thread() const {
+    const uint64_t owner = owner_.load(std::memory_order_acquire);
+    return owner != 0 && owner != LockingThread::Current().id();
+  }
   [[nodiscard]] const LockSlot& slot() const { return slot_; }
 
  private:
@@ -289,7 +293,10 @@ CachedLock::CachedLock(BlockingSession session, std::string name)
 
 CachedLock::~CachedLock() {
   const bool is_inherited = hold_->slot().is_inherited();
-  if (!is_inherited && !internal::IsRunningExit()) return;
+  if (!is_inherited && !internal::IsRunningExit()) {
+    if (!hold_->is_used_by_another_thread()) return;
+    internal::CloseSessionOf(hold_->slot().get());  // as in LockOwners::Retire
+  }
   client::NeverDestroy(hold_);  // another thread may be in a section, or was at the fork
   if (!is_inherited) hold_->EndIfIdle();
 }

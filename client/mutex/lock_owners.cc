@@ -43,7 +43,16 @@ class ABSL_SCOPED_LOCKABLE MarkedLock {
 }  // namespace
 
 void LockOwners::Retire(const std::shared_ptr<LockOwners>& owners) {
-  if (!IsRunningExit() || owners->process_.IsInherited()) return;
+  if (owners->process_.IsInherited()) return;
+  if (!IsRunningExit()) {
+    const MarkedLock guard(&owners->mutex_);
+    for (const Owner& owner : owners->owners_) {
+      if (owner.thread == CallerId()) continue;
+      client::NeverDestroy(owners);
+      CloseSessionOf(owner.hold.has_value() ? *owner.hold : owners->first_hold_);
+    }
+    return;
+  }
   client::NeverDestroy(owners);
   if (is_inside_call) return;  // The hold is left to expire.
   const auto is_owner = [&] {
@@ -164,7 +173,6 @@ void LockOwners::HandOn() {
   const auto self = Find(CallerId());
   if (self == owners_.end()) return;
   StateOf(VisibleHold())->thread = kHandedOn;
-  StateOf(VisibleHold())->is_handed_on = true;
   self->thread = kHandedOn;
 }
 

@@ -29,7 +29,8 @@ class LockOwners {
  public:
   LockOwners(MutexSessions sessions, std::vector<Claim> claims)
       : sessions_(std::move(sessions)), claims_(std::move(claims)) {}
-  // For the destructor of the mutex. During exit(), keeps the object for the other threads.
+  // For the destructor of the mutex. During exit(), keeps the object for the other threads. Not every
+  // exit() is detected, so a hold of another thread is never released, but lost with its session.
   static void Retire(const std::shared_ptr<LockOwners>& owners);
 
   // Makes the calling thread an owner. A mode other than kExclusive replaces that of the only claim.

@@ -24,9 +24,8 @@
 // Destruction. The destructor closes the open sessions, waits at most one second for the replies,
 // and waits for the remaining callbacks. If one of them starts another asynchronous call, that
 // call's handler is destroyed without being called, so retry loops end. Locks, sessions and mutexes
-// may outlive the client. They are lost then, and their calls fail at once. If another thread
-// has acquired a hold, or a hold was handed on (DistributedLock::hand_on), work may still run under
-// it, so that session is left to expire instead. During exit(), so is every session that has holds.
+// may outlive the client. They are lost then, and their calls fail at once. The destructor never
+// releases a lock, because work may still run under it: a session that has holds is left to expire.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_BLOCKING_CLIENT_H_

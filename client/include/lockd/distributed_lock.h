@@ -216,10 +216,8 @@ class DistributedLock {
   // was reached. Otherwise returns an empty string.
   [[nodiscard]] std::string value_error() const;
 
-  // Call this before you pass the lock to another thread. If a BlockingClient is destroyed while the
-  // lock is held, the lock then expires instead of being released, because that thread may still be
-  // at work. Session::Close still releases it. For an empty lock, the call does nothing.
-  void hand_on();
+  // Has no effect. Unlike a mutex, a lock belongs to no thread.
+  void hand_on() {}
 
   // Releases the lock and leaves this object empty. A lock of a BlockingClient waits for the reply,
   // as BlockingSession::Release does. A lock of an asynchronous Client does not wait: the release

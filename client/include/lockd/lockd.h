@@ -118,9 +118,9 @@ LOCKD_MUST_CHECK lockd_status lockd_client_new(const lockd_client_options* optio
 // Opens the session now, which shows a wrong address or credential before the first acquire. Waits
 // for at most timeout_ms. `cancel` may be NULL.
 LOCKD_MUST_CHECK lockd_status lockd_client_connect(lockd_client* client, lockd_cancel* cancel);
-// Closes the session and frees the handle. Calls that are waiting fail with LOCKD_CLOSED. Remaining
-// locks are lost, and lockd_release must still free them. If one belongs to another thread or was
-// handed on, they pass on only after the TTL. Waits at most 1 s for the cluster, and
+// Closes the session and frees the handle. Calls that are waiting fail with LOCKD_CLOSED. Release all
+// locks first. Any that remain are lost and pass on only after the TTL, and lockd_release must still
+// free them. Waits at most 1 s for the cluster, and
 // then for the client's callbacks, unless it is called from one. Does nothing if `client` is NULL.
 lockd_status lockd_client_close(lockd_client* client);
 

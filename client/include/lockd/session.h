@@ -125,9 +125,9 @@ class Session {
                                    std::move(request));
   }
 
-  // void(absl::Status). Ends the session and releases its locks. The result is DeadlineExceeded if
-  // no reply arrived in time. The locks are then lost to this process, and become free after the
-  // TTL at the latest. After Cancelled, the close continues in the background.
+  // void(absl::Status). Ends the session. Release its locks first: any that remain are lost, and
+  // pass on when you have dropped them all, or after the TTL. The result is DeadlineExceeded if no
+  // reply arrived in time. After Cancelled, the close continues in the background.
   template <typename CompletionToken>
   auto Close(CompletionToken&& token) const {
     return Initiate<absl::Status>(&internal::CloseSession, std::forward<CompletionToken>(token));

@@ -8,6 +8,7 @@
 #include <boost/asio/use_future.hpp>
 #include <functional>
 #include <future>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -169,37 +170,53 @@ TEST_F(ClientRules, ALostHoldThatWasHandedOnIsNotReplaced) {
   EXPECT_EQ(log_.Count("still waiting for \"a\""), 1u);
 }
 
-TEST_F(ClientRules, TheEndOfAClientLeavesALockThatWasHandedOnToExpire) {
-  DistributedLock().hand_on();
-  DistributedLock lock = client_->Acquire("a").lock;
-  const DistributedLock other = client_->Acquire("b").lock;
-  lock.hand_on();
-  const DistributedLock moved = std::move(lock);
-  EXPECT_TRUE(moved.held());
+TEST_F(ClientRules, TheEndOfAClientLeavesItsLocksToExpire) {
+  const DistributedLock blocking = client_->Acquire("a").lock;
+  auto pending = client_->async().Acquire("b", {}, boost::asio::use_future);
+  const DistributedLock asynchronous = Get(pending).lock;
   client_.reset();
-  EXPECT_FALSE(moved.held());
-  EXPECT_FALSE(IsUnused("a"));
-  EXPECT_EQ(log_.Count("lost the lock \"a\": its client was closed"), 1u);
-  EXPECT_EQ(log_.Count("lost the lock \"b\": its client was closed"), 1u);
+  EXPECT_FALSE(blocking.held());
+  EXPECT_FALSE(asynchronous.held());
+  for (const std::string name : {"a", "b"}) {
+    EXPECT_FALSE(IsUnused(name));
+    EXPECT_EQ(log_.Count("lost the lock \"" + name + "\": its client or session was closed"), 1u);
+  }
   cluster_.Advance(1min);
   EXPECT_EQ(rival_.Acquire("a", {.wait = kTry}).lock.previous(), HoldEnd::kExpired);
 }
 
-TEST_F(ClientRules, ALockIsReleasedByItsClientWithoutHandOnAndByItsSessionAlways) {
-  const BlockingSession session = *client_->OpenSession();
-  DistributedLock handed_on = session.Acquire("a").lock;
-  handed_on.hand_on();
+TEST_F(ClientRules, TheLocksOfAClosedSessionPassOnWhenTheLastIsDropped) {
+  const BlockingSession session = *client_->OpenSession({.ttl = 1min});
+  DistributedLock first = session.Acquire("b").lock;
+  DistributedLock second = session.Acquire("c").lock;
+  const AcquireResult blocker = rival_.Acquire("a");
+  auto waiting = session.async().Acquire("a", {}, boost::asio::use_future);
+  AwaitWaiters(1);
   EXPECT_TRUE(session.Close().ok());
-  const DistributedLock kept = client_->Acquire("b").lock;
-  DistributedLock finished = client_->Acquire("c").lock;
-  finished.hand_on();
-  PoolThread().Run([&] { finished.Release(); });
-  client_.reset();
-  for (const std::string name : {"a", "b", "c"}) {
-    const AcquireResult next = rival_.Acquire(name, {.wait = kTry});
-    EXPECT_TRUE(next.granted());
-    EXPECT_EQ(next.lock.previous(), HoldEnd::kReleased);
-  }
+  EXPECT_EQ(Get(waiting).status, AcquireStatus::kSessionLost);
+  EXPECT_FALSE(first.held());
+  first.Reset();
+  cluster_.Advance(5s);
+  EXPECT_EQ(CountWaiters("a"), 0u);
+  EXPECT_FALSE(IsUnused("c"));
+  second.Reset();
+  cluster_.Advance(2s);
+  EXPECT_TRUE(IsUnused("c"));
+  EXPECT_EQ(rival_.Acquire("c", {.wait = kTry}).lock.previous(), HoldEnd::kExpired);
+}
+
+TEST_F(ClientRules, ADestroyedMutexLosesTheHoldOfAnotherThread) {
+  PoolThread worker;
+  const auto destroy = [&](auto mutex, const std::string& name) {
+    worker.Run([&] { mutex->lock(); });
+    mutex.reset();
+    cluster_.Advance(2s);
+    EXPECT_FALSE(IsUnused(name));
+    cluster_.Advance(1min);
+    EXPECT_EQ(rival_.Acquire(name, {.wait = kTry}).lock.previous(), HoldEnd::kExpired);
+  };
+  destroy(std::make_unique<Lockable>(*client_, "a"), "a");
+  destroy(std::make_unique<CachedLock>(*client_, "b"), "b");
 }
 
 TEST_F(ClientRules, ANestedReadBehindAWriterWarnsOnce) {

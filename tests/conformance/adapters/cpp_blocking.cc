@@ -297,7 +297,6 @@ class Request {
   void RunWithResult(AcquireResult result) {
     if (!result) return Fail(result.ToStatus());
     if (!hands_on_) return RunWithLock(std::move(result.lock));
-    result.lock.hand_on();
     worker_ = std::jthread(&Request::RunWithLock, this, std::move(result.lock));
   }
 
@@ -480,7 +479,7 @@ class OpenClient {
 
   const Way way_;
   const SessionOptions session_options_;
-  // The destructor of a client keeps the locks of other threads even without hand_on().
+  // With form=handed-on, the thread that has acquired the lock also destroys the client.
   bool is_closed_by_acquirer_ = false;
   std::latch closing_{1};
   std::optional<BlockingClient> client_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/calls/client_shared.h"
 
 namespace lockd::lockbench {
 namespace {
@@ -44,6 +45,7 @@ void CloseAll(const std::vector<Session>& sessions, absl::AnyInvocable<void()> d
   };
   const auto closing = std::make_shared<Closing>(Closing{sessions.size(), std::move(done)});
   for (const Session& session : sessions) {
+    internal::FinishHolds(session);
     session.Close([closing](const absl::Status&) {
       if (--closing->left == 0) closing->done();
     });

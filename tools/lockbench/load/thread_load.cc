@@ -7,6 +7,7 @@
 #include <utility>
 
 #include <lockd/lockable.h>
+#include "client/calls/client_shared.h"
 #include "tools/lockbench/load/key_chooser.h"
 #include "tools/lockbench/load/sessions.h"
 #include "tools/lockbench/measure/key_ledger.h"
@@ -166,6 +167,7 @@ void ThreadLoad::Stop(absl::AnyInvocable<void()> done) {
   stopped_ = std::move(done);
   closing_ = sessions_.size();
   for (const BlockingSession& session : sessions_) {
+    internal::FinishHolds(session.async());
     session.async().Close(boost::asio::bind_executor(context_, [this](const absl::Status&) {
       if (--closing_ == 0) std::exchange(stopped_, nullptr)();
     }));

@@ -16,6 +16,7 @@
 #include <lockd/boot_clock.h>
 #include <lockd/client.h>
 #include "absl/strings/str_cat.h"
+#include "client/calls/client_shared.h"
 #include "client/calls/lease_calls.h"
 #include "client/calls/principal_calls.h"
 #include "protocol/base/exit_status.h"
@@ -227,6 +228,7 @@ void AcquireRun::Withdraw(Hold hold) {
   if (exit_status_ == lock_.conflict_exit_status && hold_.session.state() == SessionState::kLost) {
     return ExitUnconfirmed(exit_status_);
   }
+  internal::FinishHolds(hold_.session);
   hold_.session.Close([this](const absl::Status& closed) {
     if (!closed.ok()) return ExitUnconfirmed(exit_status_);
     Exit(exit_status_);

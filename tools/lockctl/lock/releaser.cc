@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/calls/client_shared.h"
 #include "client/calls/principal_calls.h"
 #include "client/driver/session_core.h"
 #include "protocol/base/exit_status.h"
@@ -49,6 +50,7 @@ void Releaser::Start(Hold hold, Mode mode, bool has_failed) {
 // The close comes first, because the destructor of the lock would be a regular release.
 void Releaser::Drop(Hold hold, Mode mode) {  // NOLINT(performance-unnecessary-value-param)
   internal::SetHoldUse(hold.lock, HoldUseOf(mode));
+  internal::FinishHolds(hold.session);
   hold.session.Close([](const absl::Status& /*closed*/) {});
 }
 
@@ -161,6 +163,7 @@ void Releaser::OnLockRead(const absl::StatusOr<LockRecord>& lock) {
 }
 
 void Releaser::CloseSession() {
+  internal::FinishHolds(hold_.session);
   hold_.session.Close([this](const absl::Status& closed) {
     if (!closed.ok()) PrintUnconfirmedRelease(lock_);
     hold_ = {};  // With --again, the client can then give a lost session back.
