@@ -34,9 +34,10 @@ namespace asio = boost::asio;
 // A search through a million names of 40 bytes takes about 1,000 queries.
 constexpr int kScanQueriesMax = 4'096;
 constexpr std::chrono::seconds kScanTimeMax{30};
-// Together, the pauses let a query pass at the lowest quota, which is one request per second.
+// Together, the pauses let a query pass at the lowest quota, which is one request per second, even if
+// the page's poll of the overview takes every second one.
 constexpr std::chrono::milliseconds kPause{400};
-constexpr int kPausesMax = 3;
+constexpr int kPausesMax = 6;
 constexpr int kEventQueriesMax = 16;
 constexpr size_t kSessionsShown = 50;
 constexpr uint32_t kSessionsPerQuery = 1'000;

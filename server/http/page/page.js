@@ -1,4 +1,5 @@
-// The entry point: selects the view from the URL fragment, refreshes it, and reports failures.
+// The entry point: polls the cluster's status, shows the view that the URL fragment selects, and reports failures.
+// A poll starts the view's refresh but never waits for it, so a slow view cannot delay the cluster's health.
 
 import {get, RequestError} from "./api.js";
 import {clusterStrip, problemNotices} from "./cluster.js";
@@ -12,11 +13,13 @@ import {overviewView} from "./overview_view.js";
 import {badge, dim, notice} from "./parts.js";
 import {sessionsView, sessionView} from "./sessions_view.js";
 
-/** @import {Stamp} from "./api.js" */
+/** @import {Overview, Stamp} from "./api.js" */
 /** @import {View} from "./parts.js" */
 
-const REFRESH_MS = 2000;
-const STALE_AFTER_MS = 3000;
+const POLL_MS = 2000;
+const REFRESH_MS_MAX = 30000;
+const OLD_AFTER_MS = 6000;
+const OUT_OF_CONTACT_MS = 3000; // since the node heard from a majority
 
 /** @type {Record<string, {view: View, section: string} | undefined>} */
 const ROUTES = {
@@ -38,87 +41,128 @@ const FAILURES = {
   503: "The node cannot serve this page now.",
 };
 
-let generation = 0; // of the newest refresh; older ones discard their results
+/**
+ * @typedef {object} ViewState
+ * @property {{stamp: Stamp, askedAt: number} | null} data describes what is on the screen
+ * @property {unknown} error why the last refresh failed, or null
+ * @property {number} dueAt the performance.now() of the next refresh; 0 asks for one even while the page is paused
+ * @property {boolean} isLoading
+ */
+
+/** @type {{overview: Overview | null, error: unknown, at: number}} the result of the last poll */
+let health = {overview: null, error: null, at: 0};
+/** @type {ViewState} A refresh discards its result if this object has been replaced meanwhile. */
+let view = {data: null, error: null, dueAt: 0, isLoading: false};
+let generation = 0; // of the newest poll; older ones discard their results
 let timer = 0;
-let shownAt = 0; // when the current view last received data, or 0
-let isDue = false; // a refresh was skipped
+let isDue = false; // a poll was skipped
 let isPaused = false;
 let wantsFocus = false;
 
+/** @param {unknown} error */
+const statusOf = (error) => error instanceof RequestError ? error.status : -1;
+
+/**
+ * After a 401, each request makes the browser ask for the password again. A 403 adds a line to the audit log.
+ * @param {unknown} error
+ */
+const isFinal = (error) => [400, 401, 403].includes(statusOf(error));
+
 /** @param {Stamp} stamp */
-function ageNotice({age_ms}) {
-  if (age_ms !== null && age_ms < STALE_AFTER_MS) return null;
+function contactNotice({age_ms}) {
+  if (age_ms !== null && age_ms < OUT_OF_CONTACT_MS) return null;
   const since = age_ms === null ? "since it started" : `for ${duration(age_ms)}`;
   return notice("warn", h("b", {}, "This data may be out of date."), ` The node has not been in contact with a majority ${since}.`);
 }
 
-/** @param {unknown} error @param {boolean} hasStatus whether the cluster's status could still be read */
-function showFailure(error, hasStatus) {
-  const status = error instanceof RequestError ? error.status : -1;
+/** @param {unknown} error */
+function failureNotice(error) {
+  const status = statusOf(error);
   const detail = error instanceof Error ? readable(escaped(error.message.replaceAll("\n", ". "))) : "";
-  if (status === 401 || status === 403) shownAt = 0;
-  if (shownAt === 0) update(byId("view"), null);
-  if (!hasStatus) {
-    update(byId("cluster"), [badge("plain", "Unknown"), dim("The health of the cluster cannot be read.")]);
-    update(byId("problems"), null);
-  }
-  document.body.classList.toggle("stale", shownAt > 0);
-  update(byId("failure"), notice("bad",
+  return notice("bad",
     h("b", {}, FAILURES[status] ?? "The request failed."), " ",
     status > 0 ? `(HTTP ${status}: ${detail})` : detail,
-    shownAt > 0 && ` The data below is stale: it is from ${clock(shownAt)}.`,
-    h("button", {"type": "button", "data-retry": ""}, status === 401 ? "Sign in" : "Retry")));
-  if (status < 0) reportError(error);
-  return status;
+    view.data && ` The data below is stale: it is from ${clock(view.data.askedAt)}.`,
+    h("button", {"type": "button", "data-retry": ""}, status === 401 ? "Sign in" : "Retry"));
 }
 
-/** Loads and shows the current view. Returns false if it should not be refreshed. @param {number} own */
-async function load(own) {
+/** Draws everything around the view: the cluster's health, the age of the data, and failures. */
+function showFrame() {
+  const {data, dueAt} = view;
+  const error = health.error ?? view.error;
+  const node = Date.now() - health.at < OLD_AFTER_MS ? health.overview?.node : undefined;
+  const ageMs = data ? Date.now() - data.askedAt : 0;
+  const isOld = ageMs >= OLD_AFTER_MS;
+  const isOverdue = isOld && !isPaused && performance.now() > dueAt + OLD_AFTER_MS;
+  update(byId("cluster"), node ? clusterStrip(node)
+    : health.at > 0 && [badge("plain", "Unknown"), dim("The health of the cluster cannot be read.")]);
+  update(byId("age"), isOld && badge("warn", `Data is ${duration(ageMs)} old`));
+  update(byId("failure"), error !== null && failureNotice(error));
+  update(byId("problems"), [node && problemNotices(node), data && contactNotice(data.stamp)]);
+  document.body.classList.toggle("stale", data !== null && (error !== null || isOverdue));
+}
+
+/** @param {unknown} error */
+function onFailure(error) {
+  if (isFinal(error)) view.data = null;
+  if (!view.data) update(byId("view"), null);
+  view.dueAt = Math.min(view.dueAt, performance.now());
+  if (statusOf(error) < 0) reportError(error);
+}
+
+/** @param {Overview} overview */
+async function refreshView(overview) {
+  const own = view;
   const {path, parameters} = parseFragment(location.hash);
-  let hasStatus = false;
+  const [askedAt, started] = [Date.now(), performance.now()];
+  view.isLoading = true;
   try {
-    const overview = await get("overview");
-    if (own !== generation) return false;
-    hasStatus = true;
-    update(byId("cluster"), clusterStrip(overview.node));
-    const problems = problemNotices(overview.node);
     // Any other fragment is taken for a lock name that starts with a slash.
     const rendering = await ROUTES[path]?.view(parameters, overview) ?? {redirect: "#%2F" + location.hash.slice(2)};
-    if (own !== generation) return false;
+    if (own !== view) return;
     if ("redirect" in rendering) {
       location.replace(rendering.redirect);
-      return false;
+      return;
     }
     document.title = `${rendering.title} · lockd node ${overview.node.node_id}`;
-    document.body.classList.remove("stale");
-    update(byId("failure"), null);
-    update(byId("problems"), [...problems, ageNotice(rendering.stamp)]);
-    if (shownAt === 0) byId("view").replaceChildren(); // also discards what was typed into the previous view
+    if (!view.data) byId("view").replaceChildren(); // also discards what was typed into the previous view
     update(byId("view"), rendering.content);
-    shownAt = Date.now();
+    // A view that takes long to load costs the node more, so it is refreshed less often.
+    const dueAt = performance.now() + Math.min(10 * (performance.now() - started), REFRESH_MS_MAX);
+    view = {data: {stamp: rendering.stamp, askedAt}, error: null, dueAt, isLoading: false};
     if (wantsFocus && document.activeElement !== byId("find")) document.querySelector("h1")?.focus({preventScroll: true});
     wantsFocus = false;
-    return true;
   } catch (error) {
-    // After a 401, each request makes the browser ask for the password again. A 403 adds a line to the audit log.
-    return own === generation && ![400, 401, 403].includes(showFailure(error, hasStatus));
+    if (own !== view) return;
+    view = {...view, error, dueAt: performance.now(), isLoading: false};
+    onFailure(error);
   }
+  showFrame();
 }
 
-async function refresh() {
+async function poll() {
   clearTimeout(timer);
   isDue = false;
   const own = ++generation;
-  const started = performance.now();
-  if (!await load(own)) return;
-  // A view that takes long to load costs the node more, so it is refreshed less often.
-  const delayMs = Math.min(Math.max(REFRESH_MS, 10 * (performance.now() - started)), 30000);
-  timer = setTimeout(refreshIfWanted, byId("failure").hasChildNodes() ? REFRESH_MS : delayMs);
+  const result = await get("overview").then((overview) => ({overview, error: null}), (error) => ({overview: null, error}));
+  if (own !== generation) return;
+  health = {...result, at: Date.now()};
+  const isViewDue = view.dueAt === 0 || (!isPaused && !isFinal(view.error) && view.dueAt <= performance.now());
+  if (!result.overview) onFailure(result.error);
+  else if (isViewDue && !view.isLoading) refreshView(result.overview);
+  if (!isFinal(result.error)) timer = setTimeout(pollIfVisible, POLL_MS);
+  showFrame();
 }
 
-function refreshIfWanted() {
+function pollIfVisible() {
   isDue = true;
-  if (!isPaused && !document.hidden) refresh();
+  if (!document.hidden) poll();
+}
+
+/** Refreshes everything at once, and abandons a refresh that is in progress. */
+function reload() {
+  view = {...view, dueAt: 0, isLoading: false};
+  poll();
 }
 
 function navigate() {
@@ -126,11 +170,10 @@ function navigate() {
   for (const link of document.querySelectorAll("[data-section]")) {
     link.ariaCurrent = link.getAttribute("data-section") === section ? "page" : null;
   }
-  shownAt = 0;
-  document.body.classList.remove("stale");
-  update(byId("failure"), null);
+  view.data = view.error = null;
   update(byId("view"), dim("Loading …"));
-  refresh();
+  showFrame();
+  reload();
 }
 
 addEventListener("hashchange", () => {
@@ -155,17 +198,20 @@ addEventListener("keydown", (event) => {
 });
 
 byId("failure").addEventListener("click", (event) => {
-  if (event.target instanceof Element && event.target.matches("[data-retry]")) refresh();
+  if (event.target instanceof Element && event.target.matches("[data-retry]")) reload();
 });
 
 byId("pause").addEventListener("click", () => {
   isPaused = !isPaused;
   byId("pause").textContent = isPaused ? `Paused at ${clock(Date.now())}. Resume` : "Pause";
-  if (!isPaused) refresh();
+  if (!isPaused) reload();
 });
 
 document.addEventListener("visibilitychange", () => {
-  if (isDue) refreshIfWanted();
+  showFrame();
+  if (isDue) pollIfVisible();
 });
+
+setInterval(showFrame, 1000);
 
 navigate();

@@ -1,5 +1,6 @@
 """Drives headless Chromium through the DevTools protocol, and provides a reverse proxy that adds a path prefix."""
 import base64
+import contextlib
 import http.client
 import http.server
 import json
@@ -10,6 +11,7 @@ import subprocess
 import tempfile
 import threading
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from nodes import TIMEOUT
@@ -121,21 +123,26 @@ class Browser:
 
 
 class Proxy:
-    """Serves a node's HTTP port below `url`, as `kubectl proxy` does. If `refusal` is set, replies with that status."""
+    """Serves a node's HTTP port below `url`, as `kubectl proxy` does. If `refusal` is set, replies with that status.
+
+    `before` is called with the path of each request, and can delay it.
+    """
 
     PREFIX = "/api/v1/namespaces/default/pods/lockd-0:7422/proxy"
 
     def __init__(self, test, site):
         self.site, self.refusal = site, None
+        self.before: Callable[[str], object] = lambda path: None
         proxy = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
                 status, kind, body = proxy.respond(self.path)
-                self.send_response(status)
-                self.send_header("Content-Type", kind)
-                self.end_headers()
-                self.wfile.write(body)
+                with contextlib.suppress(ConnectionError):  # The browser may have left the page.
+                    self.send_response(status)
+                    self.send_header("Content-Type", kind)
+                    self.end_headers()
+                    self.wfile.write(body)
 
             def log_message(self, *_):
                 pass
@@ -146,6 +153,7 @@ class Proxy:
         self.url = f"http://127.0.0.1:{server.server_port}{self.PREFIX}/"
 
     def respond(self, path):
+        self.before(path)
         if self.refusal or not path.startswith(self.PREFIX):
             return self.refusal or 404, "text/plain", b"refused by the proxy"
         node = http.client.HTTPConnection(self.site, timeout=TIMEOUT)
@@ -153,5 +161,7 @@ class Proxy:
             node.request("GET", path.removeprefix(self.PREFIX))
             response = node.getresponse()
             return response.status, response.getheader("Content-Type"), response.read()
+        except (OSError, http.client.HTTPException):
+            return 502, "text/plain", b"the proxy cannot reach the node"
         finally:
             node.close()

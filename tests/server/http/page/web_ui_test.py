@@ -2,6 +2,8 @@
 import concurrent.futures
 import os
 import subprocess
+import threading
+import time
 import unittest
 import urllib.parse
 
@@ -71,6 +73,82 @@ class AbsentWaiterTest(PageTest):
         browser.wait_for("its waiters are absent")
         self.picture("absent")
         browser.open("about:blank")
+
+
+class OldDataTest(PageTest):
+    def setUp(self) -> None:
+        super().setUp()
+        self.cluster = Cluster(self, 1)
+        self.cluster.ask("acquire", "a", "--ttl=10m", "--lease-file=lease")
+        self.proxy = Proxy(self, self.cluster.sites[0])
+
+    def open_lock(self) -> None:
+        browser.open(self.proxy.url + "#/lock?name=a")
+        browser.wait_for("has held this lock")
+        browser.wait_for("Healthy", "#cluster")
+
+    def hang(self, part: str) -> threading.Event:
+        """Returns once a request with `part` in its path hangs. Setting the result lets all requests pass."""
+        has_begun, may_pass = threading.Event(), threading.Event()
+        self.addCleanup(may_pass.set)
+
+        def before(path: str) -> None:
+            if part in path:
+                has_begun.set()
+                may_pass.wait()
+
+        self.proxy.before = before
+        # The browser sends requests only while the test talks to it.
+        self.assertTrue(eventually(lambda: browser.texts("body") and has_begun.is_set()))
+        return may_pass
+
+    def test_the_health_is_polled_while_a_slow_view_waits_for_its_refresh(self) -> None:
+        self.proxy.before = lambda path: "/data/lock" in path and time.sleep(3)
+        self.open_lock()
+        browser.urls.clear()
+        self.assertTrue(eventually(lambda: browser.texts("body") and len(browser.urls) >= 2))
+        self.assertEqual(browser.urls[:2], [self.proxy.url + "overview"] * 2)
+        browser.wait_for("s old", "#age")
+        self.cluster.kill(0)
+        browser.wait_for("Unknown", "#cluster")
+        browser.wait_for("The data below is stale", ".stale #failure")
+
+    def test_a_view_that_hangs_shows_its_age_and_does_not_hide_an_outage(self) -> None:
+        self.open_lock()
+        may_pass = self.hang("/data/lock")
+        browser.wait_for("s old", ".stale #age")
+        self.picture("overdue")
+        self.proxy.refusal = 502
+        browser.wait_for("Unknown", "#cluster")
+        self.proxy.refusal = None
+        may_pass.set()
+        browser.wait_for("Healthy", "body:not(.stale)")
+
+    def test_a_paused_view_shows_its_age_below_the_current_health(self) -> None:
+        self.open_lock()
+        browser.click("Pause")
+        browser.wait_for("s old", "#age")
+        self.cluster.kill(0)
+        browser.wait_for("Unknown", "#cluster")
+
+    def test_the_health_is_still_polled_after_a_view_was_refused(self) -> None:
+        browser.open(self.proxy.url + "#/lock")
+        browser.wait_for("HTTP 400", "#failure")
+        self.cluster.kill(0)
+        browser.wait_for("Unknown", "#cluster")
+        self.assertEqual(sum("/data/lock" in url for url in browser.urls), 1)
+
+    def test_a_tab_that_was_hidden_does_not_return_with_its_old_health(self) -> None:
+        self.open_lock()
+        # In one step, so that no reply arrives in between: an hour passes, and the tab becomes visible.
+        shown = browser.evaluate("""{
+          const now = Date.now;
+          Date.now = () => now() + 3600000;
+          document.dispatchEvent(new Event("visibilitychange"));
+          document.querySelector(".strip").textContent;
+        }""")
+        self.assertRegex(shown, r"(?s)Unknown.*Data is 1 h")
+        browser.wait_for("Healthy", "body:has(#age:empty)")
 
 
 class LargeNodeTest(PageTest):
