@@ -28,7 +28,7 @@ export function h(tag, attributes = {}, ...children) {
 
 /**
  * Gives `parent` this content, but keeps the nodes that it already has. A refresh therefore preserves the keyboard
- * focus, selected text, and what the user is typing.
+ * focus, selected text, and what the user is typing. A node is reused only for content with the same key (keyOf).
  * @param {Element} parent
  * @param {Content} content
  */
@@ -36,17 +36,38 @@ export function update(parent, content) {
   updateChildren(parent, h("div", {}, content));
 }
 
+/**
+ * Identifies a node among its siblings. Nodes with equal keys are matched in order. By default a link is identified by
+ * its target, so that the focused link never comes to lead somewhere else.
+ * @param {Node} node
+ */
+function keyOf(node) {
+  const key = node instanceof Element && (node.getAttribute("data-key") ?? node.getAttribute("href"));
+  return `${node.nodeName} ${key || ""}`;
+}
+
 /** @param {Node} parent @param {Node} model */
 function updateChildren(parent, model) {
-  const wanted = [...model.childNodes];
-  wanted.forEach((node, i) => {
-    const present = parent.childNodes[i];
-    if (!present) parent.appendChild(node);
-    else if (present.nodeName !== node.nodeName) present.replaceWith(node);
-    else if (present instanceof Element && node instanceof Element) updateElement(present, node);
-    else if (present.nodeValue !== node.nodeValue) present.nodeValue = node.nodeValue;
+  /** @type {Map<string, ChildNode[]>} */
+  const unused = new Map();
+  for (const node of parent.childNodes) {
+    const key = keyOf(node);
+    if (!unused.has(key)) unused.set(key, []);
+    unused.get(key)?.push(node);
+  }
+  const wanted = [...model.childNodes].map((node) => {
+    const present = unused.get(keyOf(node))?.shift();
+    if (present instanceof Element && node instanceof Element) updateElement(present, node);
+    else if (present && present.nodeValue !== node.nodeValue) present.nodeValue = node.nodeValue;
+    return present ?? node;
   });
-  while (parent.childNodes.length > wanted.length) parent.lastChild?.remove();
+  for (const node of [...unused.values()].flat()) node.remove();
+  // A node that is moved loses the focus, so the others move around the one that has it.
+  let next = parent.firstChild;
+  for (const node of wanted) {
+    if (node === next || node.contains(document.activeElement)) next = node.nextSibling;
+    else parent.insertBefore(node, next);
+  }
 }
 
 /** @param {Element} element @param {Element} model */

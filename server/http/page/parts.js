@@ -35,7 +35,7 @@ export const heading = (...content) => h("h1", {tabindex: -1}, ...content);
 
 /** @param {string} title @param {Content} remark @param {...Content} content */
 export function card(title, remark, ...content) {
-  return h("section", {class: "card"},
+  return h("section", {"class": "card", "data-key": title},
     title && h("div", {class: "title"}, h("h2", {}, title), remark && dim(remark)), ...content);
 }
 
@@ -45,6 +45,7 @@ export function tiles(values) {
 }
 
 /**
+ * Across refreshes, a row is identified by the link in its main column.
  * @template Row
  * @param {Row[]} rows
  * @param {(Column<Row> | false)[]} wanted
@@ -53,11 +54,14 @@ export function tiles(values) {
 export function table(rows, wanted, ifEmpty = "") {
   if (rows.length === 0) return h("p", {}, ifEmpty);
   const columns = wanted.filter((column) => column !== false);
-  const cells = (/** @type {Row} */ row) =>
-    columns.map(({label, kind, cell}) => h("td", {"class": kind, "data-label": label}, cell(row)));
+  const line = (/** @type {Row} */ row) => {
+    const cells = columns.map(({label, kind, cell}) => h("td", {"class": kind, "data-label": label, "data-key": label}, cell(row)));
+    const link = cells.find((cell) => cell.matches(".main"))?.querySelector("a");
+    return h("tr", {"data-key": link?.getAttribute("href") ?? undefined}, cells);
+  };
   return h("table", {},
     h("thead", {}, h("tr", {}, columns.map(({label, head, kind}) => h("th", {scope: "col", class: kind}, head ?? label)))),
-    h("tbody", {}, rows.map((row) => h("tr", {}, cells(row)))));
+    h("tbody", {}, rows.map(line)));
 }
 
 /**
@@ -97,7 +101,7 @@ export function pager(path, parameters, last) {
   const next = last && href(path, {...parameters, after: last});
   if (next) previousPages.set(next, here);
   /** @type {(label: string, to: string | undefined) => Content} */
-  const link = (label, to) => to && h("a", {class: "button", href: to}, label);
+  const link = (label, to) => to && h("a", {"class": "button", "href": to, "data-key": label}, label);
   return (next || parameters.after) && h("nav", {"class": "pager", "aria-label": "Pages"},
     link("First", parameters.after && href(path, {...parameters, after: ""})),
     link("Previous", previousPages.get(here)),

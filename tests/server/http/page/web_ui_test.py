@@ -9,6 +9,7 @@ import urllib.parse
 
 import lockd
 from browser import Browser, Proxy
+from lockctl_runs import STEADY, Run
 from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
 
 MARKUP = '<script>document.title="x"</script><img src=x onerror=alert(1)>'
@@ -149,6 +150,50 @@ class OldDataTest(PageTest):
         }""")
         self.assertRegex(shown, r"(?s)Unknown.*Data is 1 h")
         browser.wait_for("Healthy", "body:has(#age:empty)")
+
+
+class FocusTest(PageTest):
+    CONTENDED = ".pair .card:first-child"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.cluster = Cluster(self, 1)
+        for name in "abc":
+            self.cluster.ask("acquire", name, "--ttl=10m", f"--owner=holder-{name}", f"--lease-file={name}")
+
+    def queue_up(self, name: str, count: int = 1) -> None:
+        wanted = self.cluster.waiters(name) + count
+        for _ in range(count):
+            Run(self, self.cluster, "lock", name, *STEADY, f"--owner=waiter-{name}", "--", "cat")
+        self.assertTrue(eventually(lambda: self.cluster.waiters(name) == wanted))
+
+    def focus(self, label: str) -> None:
+        browser.wait_for(label, f"{self.CONTENDED} a")
+        browser.evaluate(f"[...document.querySelectorAll('{self.CONTENDED} a')].find((it) => it.innerText === '{label}').focus()")
+
+    def await_order(self, names: str) -> None:
+        self.assertTrue(eventually(lambda: browser.texts(f"{self.CONTENDED} td.main") == list(names)), browser.texts("body"))
+
+    def test_the_focus_stays_on_its_lock_when_the_order_changes(self) -> None:
+        self.queue_up("a", 2)
+        self.queue_up("b")
+        browser.open(f"http://{self.cluster.sites[0]}/")
+        self.await_order("ab")
+        self.focus("b")
+        for name, count, order in (("b", 2, "ba"), ("c", 4, "cba"), ("a", 3, "acb")):
+            self.queue_up(name, count)
+            self.await_order(order)
+            self.assertEqual(browser.texts(":focus"), ["b"])
+        browser.press("Enter")
+        browser.wait_for("holder-b has held this lock")
+
+    def test_the_focus_does_not_pass_to_the_link_that_replaces_its_own(self) -> None:
+        self.queue_up("a", 2)
+        browser.open(f"http://{self.cluster.sites[0]}/")
+        self.focus("holder-a")
+        self.cluster.ask("release", "--lease-file=a")
+        browser.wait_for("waiter-a", self.CONTENDED)
+        self.assertEqual(browser.texts("a:focus"), [])
 
 
 class LargeNodeTest(PageTest):
