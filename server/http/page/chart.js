@@ -1,7 +1,7 @@
 // Draws the samples of the last minutes as a line chart.
 
 import {h} from "./dom.js";
-import {clock, duration} from "./format.js";
+import {clock} from "./format.js";
 
 /** @import {Charts} from "./api.js" */
 
@@ -74,5 +74,5 @@ export function lineChart(chart, data) {
     h("figcaption", {}, h("h2", {}, title), h("div", {class: "latest"}, latest)),
     h("div", {class: "axis"}, format(top)),
     plot(chart, data, top, spanMs),
-    h("div", {class: "axis"}, h("span", {}, `${duration(spanMs)} ago`), h("span", {}, "now")));
+    h("div", {class: "axis"}, h("span", {}, clock(last.timestamp - spanMs)), h("span", {}, clock(last.timestamp))));
 }

@@ -6,7 +6,7 @@ import {count, counted, duration, holdEnd, mode} from "./format.js";
 import {jobBadge, markerOf} from "./jobs.js";
 import {breadcrumbs, href, ownerLink} from "./links.js";
 import {readable, shown} from "./names.js";
-import {badge, card, dim, heading, note, table, track} from "./parts.js";
+import {badge, card, dim, heading, moment, note, table, track} from "./parts.js";
 import {timelineCard} from "./timeline.js";
 
 /** @import {ExplainedLock, Hold, Waiter} from "./api.js" */
@@ -36,6 +36,9 @@ function summary(lock, now) {
   }
   if (holders.some((hold) => hold.state === "delayed")) return [`This lock has ${count(holds)} holds, some of which have ended.`, queue];
   if (holds > 1) return [`${count(holds)} holders share this lock.`, queue];
+  if (first.state === "revoked") {
+    return ["An operator has revoked the hold of ", ownerLink(first), ", which has not confirmed yet that it has stopped.", queue];
+  }
   if (first.state === "reserved") return [ownerLink(first), " has reserved this lock, and waits for another one.", queue];
   return [ownerLink(first), ` has held this lock for ${duration(now - first.timestamp)}.`, queue];
 }
@@ -45,7 +48,8 @@ function holdState({state, expiration_time}, now) {
   const left = duration(expiration_time - now);
   if (state === "held") return `in ${left}, unless renewed`;
   if (state === "reserved") return [badge("warn", state), " until it gets its other locks"];
-  return [badge(state === "revoked" ? "bad" : "warn", state), state === "revoked" ? ` in at most ${left}` : ` in ${left}`];
+  if (state === "revoked") return [badge("bad", state), ` ends when its holder confirms, or in ${left}`];
+  return [badge("warn", state), ` for another ${left}`];
 }
 
 /** @param {ExplainedLock} lock @param {number} now */
@@ -58,7 +62,7 @@ function holdersCard({holders, holds, permits_in_use}, now) {
       {label: "Owner", kind: "main", cell: ownerLink},
       {label: "Mode", cell: mode},
       {label: "Fencing token", cell: (hold) => hold.token},
-      {label: "Since", cell: (hold) => `${duration(now - hold.timestamp)} ago`},
+      {label: "Since", cell: (hold) => moment(hold.timestamp, now)},
       {label: "Ends", cell: (hold) => holdState(hold, now)},
       holders.some((hold) => hold.value) &&
         {label: "Value", cell: ({value}) => value && h("span", {class: "value"}, shown(value))},

@@ -6,7 +6,7 @@ import {count, counted, duration, mode} from "./format.js";
 import {jobBadge, markerOf} from "./jobs.js";
 import {breadcrumbs, href, lockLink, ownerLink} from "./links.js";
 import {readable, shown} from "./names.js";
-import {badge, card, dim, filterForm, heading, pager, partialNotice, table} from "./parts.js";
+import {badge, card, dim, filterForm, heading, notice, pager, partialNotice, table} from "./parts.js";
 
 /** @import {Folder, FolderEntry, Lock} from "./api.js" */
 /** @import {View} from "./parts.js" */
@@ -57,10 +57,11 @@ function folderTable({entries, now}, prefix, ifEmpty) {
 export const lastName = ({has_more, entries}) => has_more ? entries.at(-1)?.name : undefined;
 
 /** @type {View} */
-export async function locksView({prefix = "", search = "", after = ""}) {
+export async function locksView({prefix = "", search = "", after = "", denied = ""}) {
   const folder = await get("data/locks", {prefix, search, after});
   const atLeast = folder.is_complete ? "" : "at least ";
-  const noMatch = `No held lock matches.${/[*?]/.test(search) ? " The search takes * and ? literally." : ""}`;
+  const noMatch = `No ${denied ? "lock that you may read" : "held lock"} matches.`
+    + (/[*?]/.test(search) ? " The search takes * and ? literally." : "");
   const ifEmpty = after ? "No more locks." : search ? noMatch : "No locks are held here. Free locks are not listed.";
   const content = [
     h("div", {class: "heading"},
@@ -69,22 +70,24 @@ export async function locksView({prefix = "", search = "", after = ""}) {
       dim(atLeast, counted(folder.locks, "lock"), search && [" containing “", shown(search), "”"],
         folder.waiters > 0 && `, ${count(folder.waiters)} waiting`),
       filterForm("Part of a name", "/locks", {prefix, search}),
-      search && h("p", {class: "dim"}, "See also the history of the lock ", lockLink(prefix + search), ", or ",
+      search && !denied && h("p", {class: "dim"}, "See also the history of the lock ", lockLink(prefix + search), ", or ",
         h("a", {href: href("/sessions", {search})}, "sessions that match"), ".")),
+    denied && notice("warn", "You may not read the lock “", shown(search), "”, so this page cannot show whether it is held."),
     partialNotice(folder),
     card("", "", folderTable(folder, prefix.endsWith("/") ? prefix : "", ifEmpty)),
-    pager("/locks", {prefix, search, after}, lastName(folder)),
+    pager("/locks", {prefix, search, after, denied}, lastName(folder)),
   ];
   return {title: readable(prefix) || "Locks", content, stamp: folder};
 }
 
 /**
  * Handles the search box: opens the lock of that name if it is in use, else a folder or the search results.
+ * A name that the policy denies may still be a part of names that it allows, so it leads to the search too.
  * @type {View}
  */
 export async function findView({text = ""}) {
   if (text === "" || text.endsWith("/")) return {redirect: href("/locks", {prefix: text})};
   const found = await unlessDenied(get("data/lock", {name: text}));
   if (found && found.lock.status !== "free") return {redirect: href("/lock", {name: text})};
-  return {redirect: href("/locks", {search: text.trim() || text})};
+  return {redirect: href("/locks", {search: text, denied: found ? "" : "1"})};
 }

@@ -9,7 +9,7 @@ import {jobsCard} from "./jobs.js";
 import {href, lockLink, ownerLink} from "./links.js";
 import {holderSummary} from "./locks_view.js";
 import {readable} from "./names.js";
-import {badge, card, dim, heading, table, tiles} from "./parts.js";
+import {badge, card, dim, heading, moment, table, tiles} from "./parts.js";
 
 /** @import {Charts, NodeStatus, Overview} from "./api.js" */
 /** @import {View} from "./parts.js" */
@@ -47,7 +47,8 @@ function longestCard({longest_holds}, now) {
   return card("Longest holds", "", table(longest_holds, [
     {label: "Lock", kind: "main", cell: (hold) => lockLink(hold.lock_id)},
     {label: "Owner", cell: ownerLink},
-    {label: "Held for", kind: "number", cell: (hold) => duration(now - hold.timestamp)},
+    {label: "Held for", kind: "number", cell: ({timestamp}) =>
+      [duration(now - timestamp), h("div", {}, dim(`since ${clock(timestamp)}`))]},
     {label: "Waiting", kind: "number", cell: ({waiters}) => waiters > 0 ? badge("warn", count(waiters)) : "0"},
   ], "The last scan found none that you may read."));
 }
@@ -58,7 +59,7 @@ function lostCard({lost}, now) {
     {label: "Lock", kind: "main", cell: (event) => lockLink(event.lock_id)},
     {label: "Owner", cell: ownerLink},
     {label: "Reason", cell: (event) => holdEnd(event.reason ?? "")},
-    {label: "When", cell: ({timestamp}) => [clock(timestamp), dim(` (${duration(now - timestamp)} ago)`)]},
+    {label: "When", cell: ({timestamp}) => moment(timestamp, now)},
   ], "None in this node's recent history."));
 }
 

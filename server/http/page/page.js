@@ -58,6 +58,9 @@ let timer = 0;
 let isDue = false; // a poll was skipped
 let isPaused = false;
 let wantsFocus = false;
+let entry = 0; // identifies the current entry of the browser's history
+/** @type {Map<number, number>} The browser would restore these positions before the view has loaded. */
+const scrollPositions = new Map();
 
 /** @param {unknown} error */
 const statusOf = (error) => error instanceof RequestError ? error.status : -1;
@@ -130,14 +133,16 @@ async function refreshView(overview) {
     // A view that takes long to load costs the node more, so it is refreshed less often.
     const dueAt = performance.now() + Math.min(10 * (performance.now() - started), REFRESH_MS_MAX);
     view = {data: {stamp: rendering.stamp, askedAt}, error: null, dueAt, isLoading: false};
+    showFrame();
+    if (!own.data) scrollTo(0, scrollPositions.get(entry) ?? 0);
     if (wantsFocus && document.activeElement !== byId("find")) document.querySelector("h1")?.focus({preventScroll: true});
     wantsFocus = false;
   } catch (error) {
     if (own !== view) return;
     view = {...view, error, dueAt: performance.now(), isLoading: false};
     onFailure(error);
+    showFrame();
   }
-  showFrame();
 }
 
 async function poll() {
@@ -170,6 +175,10 @@ function navigate() {
   for (const link of document.querySelectorAll("[data-section]")) {
     link.ariaCurrent = link.getAttribute("data-section") === section ? "page" : null;
   }
+  if (view.data) scrollPositions.set(entry, scrollY);
+  entry = history.state ?? Math.random();
+  history.replaceState(entry, "");
+  history.scrollRestoration = "manual";
   view.data = view.error = null;
   update(byId("view"), dim("Loading …"));
   showFrame();
@@ -184,7 +193,9 @@ addEventListener("hashchange", () => {
 addEventListener("submit", (event) => {
   event.preventDefault();
   if (!(event.target instanceof HTMLFormElement)) return;
-  const fields = [...new FormData(event.target)].map(([key, value]) => [key, escaped(String(value))]);
+  // Pasted text often has spaces around it. A name that has them too is still found, as a search result.
+  const fields = [...event.target.querySelectorAll("input")]
+    .map(({name, type, value}) => [name, escaped(type === "search" ? value.trim() : value)]);
   byId("find").blur();
   location.hash = href(event.target.dataset.path ?? "/", Object.fromEntries(fields));
 });

@@ -1,6 +1,7 @@
 // Components that several views share.
 
 import {h} from "./dom.js";
+import {clock, duration} from "./format.js";
 import {href} from "./links.js";
 import {readable} from "./names.js";
 
@@ -29,6 +30,9 @@ export const note = (...content) => h("p", {class: "note"}, ...content);
 
 /** @param {...Content} content */
 export const dim = (...content) => h("span", {class: "dim"}, ...content);
+
+/** A past time, as the time of day and its distance from now. @param {number} timestamp @param {number} now */
+export const moment = (timestamp, now) => [clock(timestamp), dim(` (${duration(now - timestamp)} ago)`)];
 
 /** The main heading, which receives the keyboard focus after a navigation. @param {...Content} content */
 export const heading = (...content) => h("h1", {tabindex: -1}, ...content);

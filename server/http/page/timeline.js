@@ -27,6 +27,9 @@ function length(from, to) {
   return from === -Infinity ? dim("unknown") : duration(to - from);
 }
 
+/** @param {number | undefined} time */
+const timeOfDay = (time) => time === -Infinity ? dim("unknown") : time !== undefined && clock(time);
+
 /** @param {Span} span @param {number} start @param {number} now */
 function bars(span, start, now) {
   const {queued, granted, ended = now} = span;
@@ -53,13 +56,15 @@ export function timelineCard(lock, timeline, now) {
   const spans = all.filter((span, i) => i >= all.length - SPANS_SHOWN || isHolding(span)).reverse();
   const times = spans.flatMap(({queued, granted, ended}) => [queued ?? [], granted ?? [], ended ?? []].flat());
   const start = Math.min(now - 1000, ...times.filter(Number.isFinite));
-  const axis = h("div", {class: "axis"}, h("span", {}, `${duration(now - start)} ago`), h("span", {}, "now"));
+  const axis = h("div", {class: "axis"}, h("span", {}, clock(start)), h("span", {}, clock(now)));
   const legend = [["amber", "waiting"], ["blue", "held"], ["red", "held, then lost"]]
     .map(([color, label]) => [h("span", {class: `key ${color}`}, label), "\u2003"]);
   return card("Timeline", spans.length > 0 && legend,
     table(spans, [
       {label: "Owner", kind: "main", cell: (span) => [ownerLink(span), span.mode !== "exclusive" && dim(" ", mode(span))]},
       {label: "Time", head: axis, kind: "span", cell: (span) => bars(span, start, now)},
+      {label: "Granted", kind: "number", cell: (span) => timeOfDay(span.granted)},
+      {label: "Ended", kind: "number", cell: (span) => timeOfDay(span.ended)},
       {label: "Waited", kind: "number", cell: (span) => length(span.queued, span.granted ?? span.ended ?? now)},
       {label: "Held", kind: "number", cell: (span) => length(span.granted, span.ended ?? now)},
       {label: "Outcome", cell: outcomeOf},

@@ -1,6 +1,7 @@
 """Uses the web UI of real nodes in Chromium. If SCREENSHOTS names a folder, saves pictures there."""
 import concurrent.futures
 import os
+import re
 import subprocess
 import threading
 import time
@@ -52,6 +53,11 @@ class PageTest(unittest.TestCase):
 
     def find(self, text):
         browser.press("/")
+        browser.call("Input.insertText", text=text)
+        browser.press("Enter")
+
+    def filter(self, text: str) -> None:
+        browser.evaluate("document.querySelector('#view [type=search]').focus()")
         browser.call("Input.insertText", text=text)
         browser.press("Enter")
 
@@ -259,6 +265,38 @@ class LargeNodeTest(PageTest):
             self.find(name)
             browser.wait_for(text)
 
+    def test_times_of_day_are_visible_without_a_mouse(self) -> None:
+        for fragment, selectors in (("billing/invoices", ["[data-label=Since]", "[data-label=Granted]", "[data-label=Ended]", ".axis"]),
+                                    ("/", ["[data-label='Held for']", ".plot + .axis"])):
+            browser.open(f"{self.url}#{fragment}")
+            for selector in selectors:
+                self.assertTrue(eventually(lambda: re.search(r"\d:\d\d:\d\d", " ".join(browser.texts(selector)))), selector)
+
+    def test_back_and_forward_return_to_the_scroll_position(self) -> None:
+        browser.emulate(1200, 300)
+        browser.open(self.url + "#/locks?prefix=shop/")
+        browser.wait_for("item-040", "td")
+        browser.evaluate("scrollTo(0, 1200)")
+        browser.click("item-040")
+        browser.wait_for("has held this lock")
+        self.assertEqual(browser.evaluate("scrollY"), 0)
+        browser.evaluate("scrollTo(0, 100)")
+        for step, text, position in (("back", "item-041", 1200), ("forward", "has held this lock", 100)):
+            browser.evaluate(f"history.{step}()")
+            browser.wait_for(text)
+            self.assertEqual(browser.evaluate("scrollY"), position)
+
+    def test_spaces_around_a_search_are_ignored(self) -> None:
+        browser.open(self.url + "#/sessions")
+        browser.wait_for("4 sessions")
+        self.filter(" writer ")
+        browser.wait_for("1 session matching")
+        for text, result in ((" pool", "permits in use"), ("\u00a0shop/ ", "240 locks")):
+            self.find(text)
+            browser.wait_for(result)
+        self.filter(" item-23")
+        browser.wait_for("10 locks containing")
+
     def test_a_hold_older_than_the_history_is_in_the_timeline(self):
         browser.open(self.url + "#jobs/000000")
         browser.wait_for("holding", "[data-label=Outcome]")
@@ -346,6 +384,15 @@ class ClusterTest(PageTest):
         self.assertRegex(browser.texts("[data-label=When]")[0], r"\d:\d\d.*\([\d.]+ (ms|s|min.*) ago\)")
         self.picture("holds")
 
+    def test_a_revocation_is_shown_as_unconfirmed(self) -> None:
+        cluster = Cluster(self, 1)
+        cluster.ask("acquire", "a", "--ttl=10m", "--owner=deploy", "--lease-file=lease")
+        cluster.ask("unlock", "a")
+        browser.open(f"http://{cluster.sites[0]}/#a")
+        browser.wait_for("An operator has revoked the hold of deploy, which has not confirmed")
+        browser.wait_for("revoked ends when its holder confirms, or in", "[data-label=Ends]")
+        self.picture("revoked")
+
     def test_the_summary_of_a_lock_allows_for_delayed_and_unlisted_holds(self):
         cluster = Cluster(self, 1)
         client = client_of(self, cluster, "worker")
@@ -353,6 +400,7 @@ class ClusterTest(PageTest):
             client.lock("rate", shared=True, at_least=600).release()
         browser.open(f"http://{cluster.sites[0]}/#rate")
         browser.wait_for("blocks the name for another")
+        browser.wait_for("delayed for another", "[data-label=Ends]")
         client.lock("rate", shared=True, at_least=3600).release()
         browser.wait_for("blocks the name for at least another")
         with client.lock("rate", shared=True):
@@ -392,6 +440,12 @@ class ClusterTest(PageTest):
         browser.click("Sign in")
         browser.wait_for("Locks 1 lock", ".heading")
         self.assertEqual(browser.texts("td.main"), ["billing/ 1 lock"])
+        browser.open(f"https://{cluster.sites[0]}/#secret/a")
+        browser.wait_for("You may not read the lock “secret/a”")
+        browser.wait_for("No lock that you may read matches.")
+        self.picture("denied")
+        self.find("ling/a")
+        browser.wait_for("billing/a", "td.main")
         self.find("secret/")
         browser.wait_for("HTTP 403", "#failure")
         self.assertEqual(browser.texts("#view"), [""])
