@@ -94,8 +94,13 @@ Json TimelineToJson(Json events, int64_t since, bool is_complete) {
 }
 
 Json LockToJson(const pb::GetLockReply& reply, Json timeline) {
-  return {{"lock", ToJson(ExplainedLock{ToRecord(reply, /*is_stale=*/true)})},
-          {"timeline", std::move(timeline)}};
+  const ExplainedLock explained{ToRecord(reply, /*is_stale=*/true)};
+  Json lock = ToJson(explained);
+  // The page finds a waiter's events by this id.
+  for (size_t i = 0; i < explained.lock.queue.size(); ++i) {
+    lock["queue"][i]["acquire_id"] = absl::StrCat(explained.lock.queue[i].acquire_id);
+  }
+  return {{"lock", std::move(lock)}, {"timeline", std::move(timeline)}};
 }
 
 Json ChartsToJson(const Samples& samples) {

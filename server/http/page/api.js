@@ -5,7 +5,7 @@
  * @typedef {Owner & {mode: string, permits: number | null, of: number | null}} Claim
  * @typedef {Claim & {token: string | null, timestamp: number, expiration_time: number, value: string | null,
  *   state: "held" | "reserved" | "delayed" | "revoked"}} Hold
- * @typedef {Claim & {position: number, waiting_ms: number, is_convert: boolean, is_absent: boolean,
+ * @typedef {Claim & {position: number, acquire_id: string, waiting_ms: number, is_convert: boolean, is_absent: boolean,
  *   blocked_by: Owner & {position: number | null, token: string | null, mode: string} | null}} Waiter
  * @typedef {{lock_id: string, status: "free" | "held" | "delayed", holds: number, holders: Hold[], waiters: number,
  *   previous: string, permits_in_use: number | null}} Lock

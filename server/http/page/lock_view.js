@@ -7,10 +7,12 @@ import {jobBadge, markerOf} from "./jobs.js";
 import {breadcrumbs, href, ownerLink} from "./links.js";
 import {readable, shown} from "./names.js";
 import {badge, card, dim, heading, moment, note, table, track} from "./parts.js";
-import {timelineCard} from "./timeline.js";
+import {spanOfWaiter, spansOf} from "./spans.js";
+import {timelineCard, waited} from "./timeline.js";
 
 /** @import {ExplainedLock, Hold, Waiter} from "./api.js" */
 /** @import {View} from "./parts.js" */
+/** @import {Span} from "./spans.js" */
 
 const STATUS_TONES = /** @type {const} */ ({free: "good", held: "info", delayed: "warn"});
 
@@ -81,14 +83,14 @@ function blocker({blocked_by: by, mode: wanted, is_absent}, {holders, holds}) {
   return [ownerLink(by), dim(`, which has ${hold?.state === "reserved" ? "reserved it" : `it in ${by.mode} mode`}`)];
 }
 
-/** @param {ExplainedLock} lock */
-function queueCard(lock) {
+/** @param {ExplainedLock} lock @param {Span[]} spans @param {number} now */
+function queueCard(lock, spans, now) {
   return card("Queue", "in order",
     table(lock.queue, [
       {label: "Position", cell: (waiter) => String(waiter.position)},
       {label: "Owner", kind: "main", cell: ownerLink},
       {label: "Wants", cell: (waiter) => [mode(waiter), waiter.is_convert && dim(" (conversion)")]},
-      {label: "Waiting for", cell: (waiter) => duration(waiter.waiting_ms)},
+      {label: "Waiting for", cell: (waiter) => waited(/** @type {Span} */ (spanOfWaiter(waiter, spans)), now)},
       {label: "Blocked by", cell: (waiter) => blocker(waiter, lock)},
     ]),
     lock.waiters > lock.queue.length && note(`These are the first ${count(lock.queue.length)} of ${count(lock.waiters)} requests.`));
@@ -98,6 +100,7 @@ function queueCard(lock) {
 export async function lockView({name = ""}) {
   const data = await get("data/lock", {name});
   const {lock, now} = data;
+  const spans = spansOf(lock, data.timeline.events, now);
   const prefix = name.endsWith("/") ? name : name + "/";
   const wasLost = !["released", "unknown"].includes(lock.previous);
   const marker = markerOf(lock);
@@ -108,8 +111,8 @@ export async function lockView({name = ""}) {
         wasLost && ` The last exclusive hold ended without a release: ${holdEnd(lock.previous)}.`,
         lock.status === "free" && [" Locks below ", h("a", {href: href("/locks", {prefix})}, shown(prefix)), " are separate."])),
     lock.holders.length > 0 && !marker && holdersCard(lock, now),
-    lock.queue.length > 0 && queueCard(lock),
-    timelineCard(lock, data.timeline, now),
+    lock.queue.length > 0 && queueCard(lock, spans, now),
+    timelineCard(spans, data.timeline, now),
   ];
   return {title: readable(name), content, stamp: data};
 }

@@ -1,12 +1,13 @@
 // Combines the events of a lock into spans: one for each request, with its wait and its hold.
 
-/** @import {ExplainedLock, Owner, TimedEvent} from "./api.js" */
+/** @import {ExplainedLock, Owner, TimedEvent, Waiter} from "./api.js" */
 
 /**
  * A time is undefined if that step has not happened, and -Infinity if it is older than the known events. `outcome`
- * is "released", "left", "converted", the reason of a lost hold, or undefined while the span continues.
- * @typedef {Owner & {mode: string, permits: number | null, token?: string | null, queued?: number, granted?: number,
- *   ended?: number, outcome?: string}} Span
+ * is "released", "left", "converted", the reason of a lost hold, or undefined while the span continues. With
+ * `isAtLeast`, the request may have been queued before `queued`.
+ * @typedef {Owner & {mode: string, permits: number | null, acquire_id?: string, token?: string | null, queued?: number,
+ *   granted?: number, ended?: number, outcome?: string, isAtLeast?: boolean}} Span
  */
 
 /** @param {TimedEvent[]} events oldest first */
@@ -16,9 +17,9 @@ function spansOfEvents(events) {
   /** @type {Map<string, Span>} */
   const open = new Map();
   for (const event of events) {
-    const {session_id, owner_id, mode, permits, token, timestamp} = event;
-    const key = `${session_id} ${event.acquire_id}`;
-    const span = open.get(key) ?? {session_id, owner_id, mode, permits};
+    const {session_id, acquire_id, owner_id, mode, permits, token, timestamp} = event;
+    const key = `${session_id} ${acquire_id}`;
+    const span = open.get(key) ?? {session_id, acquire_id, owner_id, mode, permits};
     if (!open.has(key)) spans.push(span);
     open.set(key, span);
     if (event.event === "queued") {
@@ -36,6 +37,11 @@ function spansOfEvents(events) {
   return spans;
 }
 
+/** Returns the span of a request in the queue. @param {Waiter} waiter @param {Span[]} spans */
+export function spanOfWaiter({session_id, acquire_id}, spans) {
+  return spans.find((span) => span.session_id === session_id && span.acquire_id === acquire_id && span.ended === undefined);
+}
+
 /**
  * Returns the spans, oldest first. Current holders and waiters are included even if their events are too old.
  * @param {ExplainedLock} lock
@@ -48,10 +54,9 @@ export function spansOf(lock, events, now) {
   const holds = lock.holders
     .filter(({state, token}) => (state === "held" || state === "revoked") && !spans.some((span) => span.token === token))
     .map((hold) => ({...hold, granted: hold.timestamp}));
-  // Events are lost oldest first, so the waiters without events are at the front of the queue.
-  const known = spans.filter((span) => span.granted === undefined && span.ended === undefined).length;
+  // `waiting_ms` counts cluster time, which stands still during an outage, so it is only a lower bound.
   const waits = lock.queue
-    .slice(0, Math.max(0, lock.waiters - known))
-    .map((waiter) => ({...waiter, queued: now - waiter.waiting_ms}));
+    .filter((waiter) => !spanOfWaiter(waiter, spans))
+    .map((waiter) => ({...waiter, queued: now - waiter.waiting_ms, isAtLeast: true}));
   return [...holds, ...waits, ...spans];
 }

@@ -4,9 +4,8 @@ import {h} from "./dom.js";
 import {clock, duration, holdEnd, mode} from "./format.js";
 import {ownerLink} from "./links.js";
 import {badge, card, dim, note, table, track} from "./parts.js";
-import {spansOf} from "./spans.js";
 
-/** @import {ExplainedLock, Timeline} from "./api.js" */
+/** @import {Timeline} from "./api.js" */
 /** @import {Span} from "./spans.js" */
 
 const SPANS_SHOWN = 40;
@@ -27,6 +26,9 @@ function length(from, to) {
   return from === -Infinity ? dim("unknown") : duration(to - from);
 }
 
+/** @param {Span} span @param {number} now */
+export const waited = (span, now) => [span.isAtLeast && dim("at least "), length(span.queued, span.granted ?? span.ended ?? now)];
+
 /** @param {number | undefined} time */
 const timeOfDay = (time) => time === -Infinity ? dim("unknown") : time !== undefined && clock(time);
 
@@ -34,7 +36,7 @@ const timeOfDay = (time) => time === -Infinity ? dim("unknown") : time !== undef
 function bars(span, start, now) {
   const {queued, granted, ended = now} = span;
   const at = (/** @type {number} */ time) => Math.max(0, (time - start) / (now - start));
-  const steps = Object.entries({queued, granted, ended: span.ended})
+  const steps = Object.entries({[span.isAtLeast ? "queued by" : "queued"]: queued, granted, ended: span.ended})
     .flatMap(([step, time]) => time !== undefined && time > -Infinity ? `${step} ${clock(time)}` : []);
   return track(steps.join(", "), [
     ...queued === undefined ? [] : [{from: at(queued), to: at(granted ?? ended), color: "amber"}],
@@ -48,9 +50,8 @@ function coverage({since, is_complete}, isCut) {
   return since === null ? "This node has recorded no events yet." : `This node's history goes back to ${clock(since)}.`;
 }
 
-/** @param {ExplainedLock} lock @param {Timeline} timeline @param {number} now */
-export function timelineCard(lock, timeline, now) {
-  const all = spansOf(lock, timeline.events, now);
+/** @param {Span[]} all @param {Timeline} timeline @param {number} now */
+export function timelineCard(all, timeline, now) {
   // However long the queue is, the current holders stay in view.
   const isHolding = (/** @type {Span} */ span) => span.granted !== undefined && span.ended === undefined;
   const spans = all.filter((span, i) => i >= all.length - SPANS_SHOWN || isHolding(span)).reverse();
@@ -65,7 +66,7 @@ export function timelineCard(lock, timeline, now) {
       {label: "Time", head: axis, kind: "span", cell: (span) => bars(span, start, now)},
       {label: "Granted", kind: "number", cell: (span) => timeOfDay(span.granted)},
       {label: "Ended", kind: "number", cell: (span) => timeOfDay(span.ended)},
-      {label: "Waited", kind: "number", cell: (span) => length(span.queued, span.granted ?? span.ended ?? now)},
+      {label: "Waited", kind: "number", cell: (span) => waited(span, now)},
       {label: "Held", kind: "number", cell: (span) => length(span.granted, span.ended ?? now)},
       {label: "Outcome", cell: outcomeOf},
     ], "No recent holds or waits."),

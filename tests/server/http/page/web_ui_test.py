@@ -1,5 +1,6 @@
 """Uses the web UI of real nodes in Chromium. If SCREENSHOTS names a folder, saves pictures there."""
 import concurrent.futures
+import json
 import os
 import re
 import subprocess
@@ -383,6 +384,31 @@ class ClusterTest(PageTest):
         self.assertEqual(browser.texts(longest), ["jobs/backup", "billing/42"])
         self.assertRegex(browser.texts("[data-label=When]")[0], r"\d:\d\d.*\([\d.]+ (ms|s|min.*) ago\)")
         self.picture("holds")
+
+    def test_a_wait_through_an_outage_has_one_length(self) -> None:
+        cluster = Cluster(self, 1)
+        cluster.ask("acquire", "a", "--ttl=10m", "--lease-file=lease")
+        Run(self, cluster, "lock", "a", *STEADY, "--", "true")
+        self.assertTrue(eventually(lambda: cluster.waiters("a") == 1))
+        cluster.kill(0)
+        time.sleep(5)  # which cluster time does not count
+        cluster.start(0)
+        cluster.leader()
+        browser.open(f"http://{cluster.sites[0]}/#a")
+        browser.wait_for("waiting", "[data-label=Outcome]")
+        lengths = "[data-label='Waiting for'], tr:has([data-label=Outcome] .warn) [data-label=Waited]"
+        in_queue, in_timeline = browser.texts(lengths)
+        self.assertEqual(in_queue, in_timeline)
+        self.assertNotRegex(in_queue, r"^[0-4](\.\d)? s|ms|at least")
+        client = client_of(self, cluster, "impatient")
+
+        def fills_the_timeline() -> bool:
+            self.assertRaises(lockd.TimedOut, client.lock, "a", wait=0.02)
+            return not json.loads(cluster.get(0, "/data/lock?name=a")[1])["timeline"]["is_complete"]
+
+        # One more request pushes out the first event.
+        self.assertTrue(eventually(fills_the_timeline) and fills_the_timeline())
+        browser.wait_for("at least", "[data-label='Waiting for']")
 
     def test_a_revocation_is_shown_as_unconfirmed(self) -> None:
         cluster = Cluster(self, 1)
