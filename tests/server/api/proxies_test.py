@@ -25,6 +25,15 @@ class ProxyTest(ApiTest):
         proxy = HttpProxy(self, self.kind, apis, self.cluster.identity("anonymous"), **more)
         return Caller(self, proxy.address, ssl.create_default_context(cafile=proxy.authority), self.cluster.token())
 
+    def start_node(self, handler):
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(self.cluster.folder / "node.crt", self.cluster.folder / "node.key")
+        node = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler))
+        node.socket, node.bodies = tls.wrap_socket(node.socket, server_side=True), []
+        threading.Thread(target=node.serve_forever, daemon=True).start()
+        self.addCleanup(node.shutdown)
+        return node
+
 
 class Nginx(ProxyTest):
     def test_a_hang_up_withdraws_the_wait(self):
@@ -81,15 +90,6 @@ class CrashingNode(UnavailableNode):
 
 
 class NginxSecondRound(ProxyTest):
-    def start_node(self, handler):
-        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        tls.load_cert_chain(self.cluster.folder / "node.crt", self.cluster.folder / "node.key")
-        node = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler))
-        node.socket, node.bodies = tls.wrap_socket(node.socket, server_side=True), []
-        threading.Thread(target=node.serve_forever, daemon=True).start()
-        self.addCleanup(node.shutdown)
-        return node
-
     def test_an_acquire_or_release_that_has_reached_a_node_is_not_repeated(self):
         self.start()
         grant = self.proxied.hold(name="billing/1")
@@ -120,6 +120,14 @@ class NginxSecondRound(ProxyTest):
 
 class HAProxy(Nginx):
     kind = "haproxy"
+
+    def test_the_name_that_is_verified_does_not_come_from_the_caller(self) -> None:
+        """Without a name in its configuration, HAProxy 3.3 sends the caller's Host to the node, and verifies that."""
+        self.start()
+        node, names = self.start_node(UnavailableNode), []
+        node.socket.context.sni_callback = lambda _socket, name, _context: names.append(name)
+        self.start_proxy([f"127.0.0.1:{node.server_port}"]).acquire(name="billing/1")
+        self.assertEqual((set(names), len(node.bodies)), ({"localhost"}, 1))
 
 
 class HAProxyInTcpMode(ApiTest):
