@@ -1,9 +1,12 @@
 """The shipped configurations of nginx and HAProxy, in what the conformance scenarios do not cover."""
 import http.server
+import os
 import signal
+import socket
 import ssl
 import threading
 import unittest
+from pathlib import Path
 
 from forwarder import Forwarder
 from http_api import ApiTest, Caller, SecureCluster
@@ -11,8 +14,20 @@ from http_proxies import HttpProxy, TcpBalancer
 from nodes import eventually, free_address
 
 
+LOCAL, REMOTE = 1, 2  # columns of /proc/net/tcp
+
+
+def probes_within(seconds: float, column: int, address: str) -> bool:
+    """Returns whether there are connections with this address, and each sends a TCP keep-alive probe within that time."""
+    port = f":{int(address.split(':')[1]):04X}"
+    rows = map(str.split, Path("/proc/net/tcp").read_text().splitlines())
+    timers = [row[5].split(":") for row in rows if row[column].endswith(port) and row[3] == "01"]  # established
+    return bool(timers) and all(kind == "02" and int(ticks, 16) <= seconds * os.sysconf("SC_CLK_TCK") for kind, ticks in timers)
+
+
 class ProxyTest(ApiTest):
     kind = "nginx"
+    node_probe_s = float("inf")  # nginx leaves this time to the system
 
     def start(self, size=1, **more):
         self.cluster = SecureCluster(self, size)
@@ -22,7 +37,7 @@ class ProxyTest(ApiTest):
         self.expect_soon(lambda: self.proxied.get("/health").status, 200)
 
     def start_proxy(self, apis, **more):
-        proxy = HttpProxy(self, self.kind, apis, self.cluster.identity("anonymous"), **more)
+        self.proxy = proxy = HttpProxy(self, self.kind, apis, self.cluster.identity("anonymous"), **more)
         return Caller(self, proxy.address, ssl.create_default_context(cafile=proxy.authority), self.cluster.token())
 
     def start_node(self, handler):
@@ -41,6 +56,15 @@ class Nginx(ProxyTest):
         self.direct.hold(name="billing/1")
         self.proxied.queue_up("billing/1", "waiter").hang_up()
         self.expect_soon(lambda: self.direct.queue("billing/1"), [])
+
+    def test_both_connections_of_a_wait_are_probed(self) -> None:
+        self.start()
+        self.direct.hold(name="billing/1")
+        route = self.enterContext(Forwarder(self.cluster.apis)).address
+        self.start_proxy([route]).start_wait(name="billing/1")
+        self.expect_soon(lambda: len(self.direct.queue("billing/1")), 1)
+        self.expect_soon(lambda: (probes_within(15, LOCAL, self.proxy.address), probes_within(self.node_probe_s, REMOTE, route)),
+                         (True, True))
 
     def test_events_are_not_buffered(self):
         self.start()
@@ -120,6 +144,7 @@ class NginxSecondRound(ProxyTest):
 
 class HAProxy(Nginx):
     kind = "haproxy"
+    node_probe_s = 15
 
     def test_the_name_that_is_verified_does_not_come_from_the_caller(self) -> None:
         """Without a name in its configuration, HAProxy 3.3 sends the caller's Host to the node, and verifies that."""
@@ -154,6 +179,15 @@ class HAProxyInTcpMode(ApiTest):
         self.cluster.nodes[follower].send_signal(signal.SIGSTOP)
         self.await_log(f"api/node{follower + 1} is DOWN")
         self.expect_service()
+
+    def test_both_sides_of_an_idle_connection_are_probed(self) -> None:
+        node = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        target, addresses = "%s:%d" % node.getsockname(), (free_address(self), free_address(self))
+        TcpBalancer(self, *addresses, [target], [target], [free_address(self)])
+        for address in addresses:
+            host, port = address.split(":")
+            self.enterContext(socket.create_connection((host, int(port))))
+            self.expect_soon(lambda: (probes_within(15, LOCAL, address), probes_within(15, REMOTE, target)), (True, True))
 
     def test_it_forwards_connections_while_all_checks_fail(self):
         self.start(has_sites=False)
