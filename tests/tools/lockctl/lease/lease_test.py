@@ -1,6 +1,7 @@
 """Tests lockctl acquire, renew and release against real nodes. Each test runs in a thread of its own."""
 import base64
 import concurrent.futures
+import itertools
 import json
 import os
 import re
@@ -16,7 +17,8 @@ from lockd.core.wire import crc32c
 from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
 
 HELLO, ATTACH, CLOSE = 1, 17, 19  # opcodes
-MANUAL = (Path(__file__).resolve().parents[4] / "docs/lockctl.md").read_text()
+DOCS = Path(__file__).resolve().parents[4] / "docs"
+MANUAL_SCRIPT = re.findall(r"(?s)\n(lease=\$\(mktemp.*?)```", (DOCS / "lockctl.md").read_text())[0]
 
 
 class Relay(Forwarder):
@@ -468,7 +470,7 @@ class LeaseTest(LockctlTest):
 
     def test_a_refused_job_of_the_manual_neither_works_nor_frees_the_lock(self):
         self.use()
-        job = "set +e; export TMPDIR=.; " + re.search(r"(?s)\n(lease=\$\(mktemp.*?)```", MANUAL)[1]
+        job = "set +e; export TMPDIR=.; " + MANUAL_SCRIPT
         first = self.shell("make() { cat; }; " + job, stdin=subprocess.PIPE)
         self.await_status("deploy/eu", "held")
         self.assertEqual(self.shell("make() { exit 9; }; " + job.replace("--wait 30m", "--try --quiet")).wait(TIMEOUT), 124)
@@ -476,6 +478,41 @@ class LeaseTest(LockctlTest):
         first.stdin.close()
         self.assertEqual(first.wait(TIMEOUT), 0)
         self.assert_nothing_left()
+
+    def start_script(self, shell: str, script: str) -> "subprocess.Popen[str]":
+        """Runs a script from a file. Returns once it has started `make`, which runs until the input is closed."""
+        folder = self.cluster.folder
+        (folder / "script").write_text(script)
+        (folder / "make").write_text('#!/bin/sh\necho "$1"\nexec cat\n')
+        (folder / "make").chmod(0o755)
+        process = self.shell(f'PATH=$PWD:$PATH TMPDIR=. exec env --default-signal {shell} script',
+                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.addCleanup(process.stdin.close)
+        self.assertIn(process.stdout.readline(), ("migrate\n", "deploy\n"))
+        return process
+
+    def test_a_signal_makes_the_script_of_the_manual_release_after_its_step(self) -> None:
+        self.use()
+        for shell, number in itertools.product(("bash", "sh"), (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)):
+            case = f"{shell}, {number.name}"
+            script = self.start_script(shell, MANUAL_SCRIPT)
+            script.send_signal(number)
+            self.ends(124, "acquire", "deploy/eu", "--wait=1s", file="next")
+            self.assertIsNone(script.poll(), case)
+            self.assertEqual((script.communicate(timeout=TIMEOUT)[0], script.returncode), ("", 1), case)  # no further step
+            self.assert_nothing_left()
+
+    def test_a_cancelled_step_of_the_ci_recipe_does_not_outlive_its_shell(self) -> None:
+        self.use()
+        steps = re.findall(r"run: (.*make .*)", (DOCS / "recipes.md").read_text())
+        self.assertEqual(len(steps), 2)
+        (self.cluster.folder / "token").write_text("1")
+        for step in steps:
+            script = self.start_script("bash -e", f"RUNNER_TEMP=.\n{step}\n")
+            script.terminate()
+            script.wait(TIMEOUT)
+            with self.assertRaises(BrokenPipeError):
+                os.write(script.stdin.fileno(), b"to a step that still runs")
 
 
 if __name__ == "__main__":
