@@ -4,10 +4,11 @@ import select
 import signal
 import subprocess
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from forwarder import Forwarder
-from lockctl_runs import SMALL_LOG, STEADY, LockctlTest, run_side_by_side
+from lockctl_runs import SMALL_LOG, STEADY, LockctlTest, Run, run_side_by_side
 from nodes import BIN, TIMEOUT, Cluster, eventually, free_address
 
 # Each writer appends lines to the file "log" until the file "finish" exists, and forks for each line.
@@ -24,6 +25,11 @@ def state_of(pid):
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
     except (FileNotFoundError, ProcessLookupError):
         return "Z"
+
+
+def is_frozen(output: str) -> bool:
+    """Reads lockctl's last message. A stall of the machine is an outage too, so a test cannot know how many came before."""
+    return output.rfind("froze the command") > output.rfind("the command continues")
 
 
 class PauseTest(LockctlTest):
@@ -45,13 +51,23 @@ class PauseTest(LockctlTest):
     def log(self):
         return (self.cluster.folder / "log").read_text()
 
-    def await_freeze(self, job, count=1):
+    def await_freeze(self, job):
         """Returns the log of the frozen job."""
-        self.assertTrue(eventually(lambda: job.err.count("froze the command") == count), job.err)
-        time.sleep(1)
+        def stays_frozen() -> bool:
+            if not is_frozen(before := job.err):
+                return False
+            time.sleep(1)
+            return job.err == before  # A reply from before the outage can still thaw the job.
+
+        self.assertTrue(eventually(stays_frozen), job.err)
         # A writer that waits for a child of vfork cannot stop.
         self.assertLessEqual({state_of(pid) for pid in self.writers()}, {"T", "D"})
         return self.log()
+
+    def await_thaw(self, job: Run) -> Run:
+        self.assertTrue(eventually(lambda: job.process.poll() is not None or not is_frozen(job.err)), job.err)
+        self.assertFalse(is_frozen(job.err), job.err)
+        return job
 
     def freeze_by_outage(self, job):
         self.cluster.nodes[0].send_signal(signal.SIGSTOP)
@@ -62,8 +78,8 @@ class PauseTest(LockctlTest):
         self.assertEqual({state_of(pid) for pid in self.writers()}, {"Z"})
         self.assertEqual(self.log(), log)
 
-    def finish(self, job, thaws=1):
-        self.assertTrue(eventually(lambda: job.process.poll() is not None or job.err.count("continues") == thaws))
+    def finish(self, job):
+        self.await_thaw(job)
         (self.cluster.folder / "finish").touch()
         job.exits(0)
 
@@ -103,7 +119,7 @@ class PauseTest(LockctlTest):
         self.cluster.kill(0)
         self.await_freeze(job)
         self.cluster.start(0)
-        self.suspend_until_the_next_holder(job.expect("continues"), "lockctl itself was paused")
+        self.suspend_until_the_next_holder(self.await_thaw(job), "lockctl itself was paused")
 
     def test_the_guards_kill_is_a_loss_even_if_the_session_survives(self):
         job = self.start_job("lock", "a", "--ttl=20s", "--grace=20s", "--pause=10m", script=IDLE_JOB)
@@ -147,6 +163,14 @@ class PauseTest(LockctlTest):
         log = self.log()
         time.sleep(1)
         self.assertEqual(len(self.log()), len(log))
+
+    def test_each_outage_freezes_the_job_again(self) -> None:
+        job = self.start_job()
+        for _ in range(2):
+            self.freeze_by_outage(job)
+            self.cluster.nodes[0].send_signal(signal.SIGCONT)
+            self.await_thaw(job)
+        self.finish(job)
 
     def test_the_pause_ends(self):
         job = self.start_job("lock", "a", "--pause=8s")
@@ -220,7 +244,8 @@ class PauseTest(LockctlTest):
         self.assertEqual(state_of(command), "Z")
 
     def test_a_job_that_another_process_continues_is_killed(self):
-        job = self.start_job()
+        # A writer can reach its next vfork before lockctl looks. lockctl then stops the child, which halts the writer again.
+        job = self.start_job(script=IDLE_JOB)
         self.freeze_by_outage(job)
         os.kill(next(pid for pid in self.writers() if state_of(pid) == "T"), signal.SIGCONT)
         job.exits(122).expect("continued process")
@@ -257,18 +282,18 @@ class PauseTest(LockctlTest):
                  f"--endpoints={self.address}", "-c", "trap '' TTIN; echo up; exec cat"], stdin=terminal, stdout=file, stderr=file))
         self.addCleanup(holder.kill)
 
-        def expect(text, count=1):
-            self.assertTrue(eventually(lambda: output.read_text().count(text) == count), output.read_text())
+        def expect(is_so: Callable[[str], bool]) -> None:
+            self.assertTrue(eventually(lambda: is_so(output.read_text())), output.read_text())
 
-        expect("up\n")
+        expect(lambda text: "up\n" in text)
         self.cluster.nodes[0].send_signal(signal.SIGSTOP)
-        expect("froze")
+        expect(is_frozen)
         self.cluster.nodes[0].send_signal(signal.SIGCONT)
-        expect("continues")
+        expect(lambda text: not is_frozen(text))
         os.write(keyboard, b"typed\n")
-        expect("typed")
+        expect(lambda text: "typed" in text)
         self.cluster.nodes[0].send_signal(signal.SIGSTOP)
-        expect("froze", 2)
+        expect(is_frozen)
         os.write(keyboard, b"\x03")
         self.assertEqual(holder.wait(TIMEOUT), 122)
 
