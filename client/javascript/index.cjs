@@ -48,7 +48,6 @@ __export(index_exports, {
 module.exports = __toCommonJS(index_exports);
 var import_node_async_hooks = require("node:async_hooks");
 var import_node_os2 = require("node:os");
-var import_node_util4 = require("node:util");
 
 // connection.mjs
 var import_node_crypto3 = require("node:crypto");
@@ -875,15 +874,20 @@ var Lease = class {
 };
 
 // core/guards.mjs
+function refuseGenerator(work) {
+  if (!import_node_util.types.isGeneratorFunction(work) && !import_node_util.types.isGeneratorObject(work)) return;
+  throw failure("invalid", "the lock cannot protect a generator, whose code would run after the release; iterate over it inside the function");
+}
 async function finish(result) {
   const value = await result;
+  refuseGenerator(value);
   if (!Array.isArray(value)) return value;
-  const promises = [];
+  const parts = [];
   Array.prototype.forEach.call(value, (each) => {
-    if (import_node_util.types.isPromise(each)) promises.push(each);
+    if (import_node_util.types.isPromise(each) || import_node_util.types.isGeneratorObject(each)) parts.push(each);
   });
-  await Promise.allSettled(promises);
-  await Promise.all(promises);
+  await Promise.allSettled(parts);
+  (await Promise.all(parts)).forEach(refuseGenerator);
   return value;
 }
 async function guard(lock, work) {
@@ -914,12 +918,6 @@ function checkOptions(options, known) {
     const isNumber = key === "waitMs" ? typeof value === "number" : Number.isInteger(value);
     check(isNumber && value >= 0, `${key} must be a whole number that is not negative, but is ${(0, import_node_util2.inspect)(value)}`);
   }
-}
-function refuseGenerator(work) {
-  check(
-    !import_node_util2.types.isGeneratorFunction(work) && !import_node_util2.types.isGeneratorObject(work),
-    "the lock cannot protect a generator, whose code would run after the release; iterate over it inside the function"
-  );
 }
 function checkUnicode(what, text2) {
   check(typeof text2 !== "string" || !new RegExp("\\p{Surrogate}", "u").test(text2), `${what} must be valid Unicode, but has half of a surrogate pair`);
@@ -1184,8 +1182,7 @@ function markFailure(client, name, key, atLeastMs) {
 async function runAndMark(client, lock, job, { name, key, marker, keep, length }) {
   try {
     const result = await job(lock, key);
-    refuseGenerator(result);
-    if (Array.isArray(result)) await finish(Array.from(result, (each) => Promise.resolve(each)));
+    await finish(Array.isArray(result) ? Array.from(result, (each) => Promise.resolve(each)) : result);
   } catch (error) {
     await markFailure(client, name, key, length);
     throw error;
@@ -1246,7 +1243,6 @@ var Client = class {
   #owner;
   #log;
   #warnOfKey;
-  #hasWarnedOfGenerator = false;
   #hasWarnedOfHeader = false;
   /** @type {Map<api.Lock, api.Claim[]>} */
   #holds = /* @__PURE__ */ new Map();
@@ -1324,15 +1320,7 @@ var Client = class {
     refuseGenerator(work);
     const lock = await this.lock(names, options);
     const outer = (guards.getStore() ?? []).filter((each) => each.held());
-    const result = await guard(lock, () => guards.run([...outer, lock], work, lock));
-    this.#warnOfGenerator(result, names);
-    return result;
-  }
-  /** @type {(result: unknown, names: unknown) => void} */
-  #warnOfGenerator(result, names) {
-    if (!import_node_util4.types.isGeneratorObject(result) || this.#hasWarnedOfGenerator) return;
-    this.#hasWarnedOfGenerator = true;
-    this.#log(`lockd: the work under ${JSON.stringify(names)} has returned a generator, whose code runs without the lock`);
+    return guard(lock, () => guards.run([...outer, lock], work, lock));
   }
   /** @type {api.Client["elect"]} */
   async elect(name, task, options = {}) {
@@ -1347,10 +1335,7 @@ var Client = class {
         const wasLost = await lock.release().then(() => false, () => true);
         return { result, stop, wasLost };
       }, options);
-      if (!term.wasLost) {
-        this.#warnOfGenerator(await term.result, name);
-        return await term.result;
-      }
+      if (!term.wasLost) return await term.result;
       await term.result.catch((error) => {
         if (error?.name === "AbortError" || [error, error?.cause].includes(term.stop.reason)) return;
         this.#log(`lockd: the leader of ${JSON.stringify(name)} failed after the end of its term: ${error?.stack ?? error}`);

@@ -1,11 +1,10 @@
 // The npm package: adds the clients' rules, elections and scheduled jobs to core/. types.d.ts documents the API.
 import {AsyncLocalStorage} from "node:async_hooks";
 import {hostname} from "node:os";
-import {types} from "node:util";
 import {connection} from "./connection.mjs";
-import {call, failure, finish, guard, hold, identify} from "./core/index.mjs";
+import {call, failure, finish, guard, hold, identify, refuseGenerator} from "./core/index.mjs";
 import {keyWarner, once, unusedLocks} from "./once.mjs";
-import {HOLD_OPTIONS, check, checkOptions, checkUnicode, escapeName, refuseGenerator, toRequest, unescapeText} from "./request.mjs";
+import {HOLD_OPTIONS, check, checkOptions, checkUnicode, escapeName, toRequest, unescapeText} from "./request.mjs";
 
 /** @import * as api from "./types.js" */
 
@@ -39,7 +38,6 @@ export class Client {
   #owner;
   #log;
   #warnOfKey;
-  #hasWarnedOfGenerator = false;
   #hasWarnedOfHeader = false;
   /** @type {Map<api.Lock, api.Claim[]>} */
   #holds = new Map();
@@ -113,16 +111,7 @@ export class Client {
     refuseGenerator(work);
     const lock = await this.lock(names, options);
     const outer = (guards.getStore() ?? []).filter((each) => each.held());
-    const result = await guard(lock, () => guards.run([...outer, lock], work, lock));
-    this.#warnOfGenerator(result, names);
-    return result;
-  }
-
-  /** @type {(result: unknown, names: unknown) => void} */
-  #warnOfGenerator(result, names) {
-    if (!types.isGeneratorObject(result) || this.#hasWarnedOfGenerator) return;
-    this.#hasWarnedOfGenerator = true;
-    this.#log(`lockd: the work under ${JSON.stringify(names)} has returned a generator, whose code runs without the lock`);
+    return guard(lock, () => guards.run([...outer, lock], work, lock));
   }
 
   /** @type {api.Client["elect"]} */
@@ -137,10 +126,7 @@ export class Client {
         const wasLost = await lock.release().then(() => false, () => true);
         return {result, stop, wasLost};
       }, options);
-      if (!term.wasLost) {
-        this.#warnOfGenerator(await term.result, name);
-        return await term.result;
-      }
+      if (!term.wasLost) return await term.result;
       await term.result.catch((error) => {
         if (error?.name === "AbortError" || [error, error?.cause].includes(term.stop.reason)) return;
         this.#log(`lockd: the leader of ${JSON.stringify(name)} failed after the end of its term: ${error?.stack ?? error}`);

@@ -627,21 +627,28 @@ async function identify(cluster, cancel, seen) {
 // ==== core/guards.mjs ====
 // The guards: they run code under a lock, and release the lock when that code has finished.
 
+/** @type {(work: unknown) => void} */
+function refuseGenerator(work) {
+  if (!types.isGeneratorFunction(work) && !types.isGeneratorObject(work)) return;
+  throw failure("invalid", "the lock cannot protect a generator, whose code would run after the release; iterate over it inside the function");
+}
+
 /**
- * Awaits the result of guarded code. If that is an array, the promises in it are part of the work.
+ * Awaits the result of guarded code. If that is an array, the promises in it are part of the work. Refuses generators.
  * @type {<T>(result: T) => Promise<Awaited<T>>}
  */
 async function finish(result) {
   const value = await result;
+  refuseGenerator(value);
   if (!Array.isArray(value)) return value;
   /** @type {unknown[]} */
-  const promises = [];
+  const parts = [];
   // This runs no code of a subclass. `filter` would call its constructor.
   Array.prototype.forEach.call(value, (each) => {
-    if (types.isPromise(each)) promises.push(each);
+    if (types.isPromise(each) || types.isGeneratorObject(each)) parts.push(each);
   });
-  await Promise.allSettled(promises);
-  await Promise.all(promises);
+  await Promise.allSettled(parts);
+  (await Promise.all(parts)).forEach(refuseGenerator);
   return value;
 }
 
@@ -1192,6 +1199,6 @@ export {call};
 export {stopwatch};
 export {failure, refusePasswords, withoutPassword};
 export {identify};
-export {finish, guard, withLock};
+export {finish, guard, refuseGenerator, withLock};
 export {hold};
 export {send};

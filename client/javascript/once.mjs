@@ -1,7 +1,7 @@
 // Runs a job once for each period. docs/reference/jobs.md describes the protocol, which all clients share.
 import {setTimeout as sleep} from "node:timers/promises";
 import {failure, finish, stopwatch} from "./core/index.mjs";
-import {HOLD_OPTIONS, check, checkOptions, refuseGenerator} from "./request.mjs";
+import {HOLD_OPTIONS, check, checkOptions} from "./request.mjs";
 
 /** @import {Client, Lock, LockOptions, OnceOptions} from "./types.js" */
 /** @typedef {(lock: Lock, key: string) => unknown} Job */
@@ -111,9 +111,8 @@ function markFailure(client, name, key, atLeastMs) {
 async function runAndMark(client, lock, job, {name, key, marker, keep, length}) {
   try {
     const result = await job(lock, key);
-    refuseGenerator(result);
     // A lazy query runs at each call of its `then`, so each element is resolved only once.
-    if (Array.isArray(result)) await finish(Array.from(result, (each) => Promise.resolve(each)));
+    await finish(Array.isArray(result) ? Array.from(result, (each) => Promise.resolve(each)) : result);
   } catch (error) {
     await markFailure(client, name, key, length);
     throw error;

@@ -1,5 +1,5 @@
 // Checks the arguments of the package, and translates them for the HTTP API.
-import {inspect, types} from "node:util";
+import {inspect} from "node:util";
 import {failure} from "./core/index.mjs";
 
 /** @import {Claim, LockOptions, Names} from "./types.js" */
@@ -22,12 +22,6 @@ export function checkOptions(options, known) {
     const isNumber = key === "waitMs" ? typeof value === "number" : Number.isInteger(value);
     check(isNumber && value >= 0, `${key} must be a whole number that is not negative, but is ${inspect(value)}`);
   }
-}
-
-/** @type {(work: unknown) => void} */
-export function refuseGenerator(work) {
-  check(!types.isGeneratorFunction(work) && !types.isGeneratorObject(work),
-    "the lock cannot protect a generator, whose code would run after the release; iterate over it inside the function");
 }
 
 /** @type {(what: string, text: unknown) => void} */

@@ -115,6 +115,7 @@ export class Client {
   /**
    * Runs `work` under the lock, and returns its result. Throws the code "lost" if the lock was lost meanwhile.
    * If the result is an array, the lock is kept until all promises in it have settled, and a rejection is thrown.
+   * A generator would run without the lock, so returning one throws the code "invalid".
    */
   withLock<T>(names: Names, work: (lock: Lock) => T, options?: LockOptions): Promise<Awaited<T>>;
   /** Returns a handle, which belongs to no task. */

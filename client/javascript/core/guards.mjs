@@ -1,25 +1,33 @@
 // The guards: they run code under a lock, and release the lock when that code has finished.
 import {types} from "node:util";
+import {failure} from "./errors.mjs";
 import {hold} from "./lease.mjs";
 
 /** @import {Cluster, LockRequest} from "./cluster.mjs" */
 /** @import {Hold, Lock} from "./lease.mjs" */
 
+/** @type {(work: unknown) => void} */
+export function refuseGenerator(work) {
+  if (!types.isGeneratorFunction(work) && !types.isGeneratorObject(work)) return;
+  throw failure("invalid", "the lock cannot protect a generator, whose code would run after the release; iterate over it inside the function");
+}
+
 /**
- * Awaits the result of guarded code. If that is an array, the promises in it are part of the work.
+ * Awaits the result of guarded code. If that is an array, the promises in it are part of the work. Refuses generators.
  * @type {<T>(result: T) => Promise<Awaited<T>>}
  */
 export async function finish(result) {
   const value = await result;
+  refuseGenerator(value);
   if (!Array.isArray(value)) return value;
   /** @type {unknown[]} */
-  const promises = [];
+  const parts = [];
   // This runs no code of a subclass. `filter` would call its constructor.
   Array.prototype.forEach.call(value, (each) => {
-    if (types.isPromise(each)) promises.push(each);
+    if (types.isPromise(each) || types.isGeneratorObject(each)) parts.push(each);
   });
-  await Promise.allSettled(promises);
-  await Promise.all(promises);
+  await Promise.allSettled(parts);
+  (await Promise.all(parts)).forEach(refuseGenerator);
   return value;
 }
 

@@ -4,6 +4,6 @@ export {call} from "./call.mjs";
 export {stopwatch} from "./clock.mjs";
 export {failure, refusePasswords, withoutPassword} from "./errors.mjs";
 export {identify} from "./first_contact.mjs";
-export {finish, guard, withLock} from "./guards.mjs";
+export {finish, guard, refuseGenerator, withLock} from "./guards.mjs";
 export {hold} from "./lease.mjs";
 export {send} from "./transport.mjs";

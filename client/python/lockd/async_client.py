@@ -78,13 +78,12 @@ class AsyncClient(BaseClient):
                         before = CURRENT_LOCK.set(lock)
                         try:
                             result = await function(*args, **kwargs)
-                            lazy.warn_of_futures(function, result, lock.name)
+                            lazy.check_result(function, result, is_blocking=False)
                         finally:
                             CURRENT_LOCK.reset(before)
                 except BaseException:
                     guard._abort()
                     raise
-                lazy.check_result(function, result, is_blocking=False)
                 return result
 
             return call
@@ -249,8 +248,7 @@ class AsyncElection:
                     was_elected = True
                     try:
                         result = await lead(lock)
-                        lazy.check_coroutine(lead, result, is_blocking=False)
-                        lazy.warn_of_futures(lead, result, lock.name)
+                        lazy.check_result(lead, result, is_blocking=False)
                     except LockLost:
                         is_lost = not lock.held  # Otherwise the exception is about another lock.
                         raise

@@ -60,14 +60,17 @@ class Client(BaseClient):
                value: Value = b"", at_least: Duration | None = None, lock_delay: Duration | None = None,
                max_hold: Duration | None = None,
                reentrant: bool = False) -> Callable[[Callable[P, T]], Callable[P, T]]:
-        """Returns a decorator that holds the lock during each call. Inside, `lockd.current_lock()` returns the lock."""
+        """Returns a decorator that holds the lock during each call. Inside, `lockd.current_lock()` returns the lock.
+
+        A call raises TypeError if the function returns an unfinished future or a generator, which the lock cannot protect.
+        """
         spec = arguments.lock_spec(name, wait, shared, permits, of, value, at_least, lock_delay, max_hold)
 
         def decorate(function: Callable[P, T]) -> Callable[P, T]:
             if inspect.iscoroutinefunction(function):
-                raise lazy.error(function, "lockd.AsyncClient")
+                raise lazy.error(function, "Use lockd.AsyncClient")
             if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-                raise lazy.error(function, "a `with` block inside the generator")
+                raise lazy.error(function, "Use a `with` block inside the generator")
 
             @functools.wraps(function)
             def call(*args: P.args, **kwargs: P.kwargs) -> T:
@@ -77,13 +80,12 @@ class Client(BaseClient):
                         before = CURRENT_LOCK.set(lock)
                         try:
                             result = function(*args, **kwargs)
-                            lazy.warn_of_futures(function, result, lock.name)
+                            lazy.check_result(function, result, is_blocking=True)
                         finally:
                             CURRENT_LOCK.reset(before)
                 except BaseException:
                     guard._abort()
                     raise
-                lazy.check_result(function, result, is_blocking=True)
                 return result
 
             return call
@@ -261,8 +263,7 @@ class Election:
                 with lock:
                     try:
                         result = lead(lock)
-                        lazy.check_coroutine(lead, result, is_blocking=True)
-                        lazy.warn_of_futures(lead, result, lock.name)
+                        lazy.check_result(lead, result, is_blocking=True)
                     except LockLost:
                         is_lost = not lock.held  # Otherwise the exception is about another lock.
                         raise

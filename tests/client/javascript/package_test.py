@@ -118,15 +118,6 @@ class Package(SharedClusterTest):
               assert(!message.includes("{{") && message.split(address).length <= 2, message);
             }}""")
 
-    def test_a_returned_generator_draws_one_warning(self):
-        self.run_program("""
-            async function* rows() {}
-            for (const form of ["withLock", "elect"]) {
-              const lines = [], own = new Client({endpoints: process.env.LOCKD_API, log: (line) => lines.push(line)});
-              for (let count = 0; count < 2; count++) await own[form](name, () => rows());
-              assert.equal(lines.filter((line) => line.includes("returned a generator")).length, 1);
-            }""".replace("process.env.LOCKD_API", json.dumps([f"http://{self.cluster.apis[0]}"])))
-
     def test_endpoints_are_compared_unless_they_are_dead_or_name_no_cluster(self):
         self.run_program(f"""
             const [own, other, dead] = {[f"http://{it}" for it in (self.cluster.apis[0], Cluster(self, 1).apis[0], free_address(self))]};
@@ -507,9 +498,11 @@ class Package(SharedClusterTest):
             for (const generate of [function* () {}, async function* () {}]) {
               await assert.rejects(client.once(name, generate, options), refusal);
               await assert.rejects(client.once(name, async () => generate(), options), refusal);
-              await assert.rejects(client.withLock(name, generate), refusal);
-              await assert.rejects(client.elect(name, generate), refusal);
-              assert((await client.withLock(name, () => generate())).next); // It may yield what was read under the lock.
+              for (const work of [generate, () => generate(), () => [1, generate()], () => [Promise.resolve(generate())]]) {
+                await assert.rejects(client.withLock(name, work), refusal);
+                await assert.rejects(client.elect(name, work), refusal);
+              }
+              assert((await client.withLock(name, () => ({rows: generate()}))).rows.next);
             }
             assert(await client.once(name, () => {}, options));""")
 

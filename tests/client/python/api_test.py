@@ -9,7 +9,7 @@ import time
 import unittest
 import uuid
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -158,6 +158,15 @@ class FeaturesTest(WithClients):
             self.assertRaisesRegex(TypeError, "cannot protect", self.client.locked("a"), function)
             self.assertRaisesRegex(TypeError, "cannot protect", self.client.locked("a")(lambda: function()))
         self.assertEqual(self.tokens(), [])
+
+    def test_decorators_refuse_unfinished_work_in_a_result(self) -> None:
+        future: Future[None] = Future()
+        echo = self.client.locked("a")(lambda result: result)
+        for result in (future, [*range(1000), future], {future}, ("header", (row for row in "ab"))):
+            self.assertRaisesRegex(TypeError, "cannot protect", echo, result)
+        self.assertEqual((echo({"later": future}), self.tokens()), ({"later": future}, []))
+        future.set_exception(OSError())
+        self.assertIs(echo(future), future)
 
     def test_a_lock_is_a_plain_value_for_frameworks(self) -> None:
         """Django's templates call every callable, and many libraries await every awaitable."""

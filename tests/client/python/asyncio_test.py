@@ -405,6 +405,15 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
                 await self.client.locked("a")(produce)()
         self.assertEqual(await self.tokens(), [])
 
+    async def test_guards_refuse_an_unfinished_future(self) -> None:
+        async def start(*_: object) -> asyncio.Future[None]:
+            return asyncio.Future()
+
+        for guard in (self.client.locked("a")(start), lambda: self.client.election("a").run(start)):
+            with self.assertRaisesRegex(TypeError, "Wait for its futures"):
+                await guard()
+        self.assertEqual(await self.tokens(), [])
+
     async def test_an_abandoned_generator_releases_its_own_reentrant_block(self) -> None:
         rlock = self.client.rlock("a", shared=True)
 

@@ -7,7 +7,7 @@ import threading
 import time
 import unittest
 from collections.abc import AsyncIterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from unittest import mock
 
 import lockd
@@ -86,10 +86,10 @@ class RulesTest(unittest.TestCase):
             yield
 
         election = self.client.election("lazy")
-        for lead in (lambda lock: asyncio.sleep(0), generate):
+        for lead in (lambda lock: asyncio.sleep(0), generate, lambda lock: (each for each in "ab"), lambda lock: Future()):
             with self.subTest(lead):
                 self.assertRaises(TypeError, election.run, lead)
-        self.assertEqual(list(election.run(lambda lock: (each for each in "ab"))), ["a", "b"])
+        self.assertIsNone(election.leader())
 
     def test_the_end_of_the_maximum_hold_time_is_a_loss(self):
         lock = self.client.lock("limited", max_hold=0.1).hand_on()

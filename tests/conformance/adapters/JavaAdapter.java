@@ -127,7 +127,7 @@ public final class JavaAdapter {
     public void run() {
       try {
         if (options.containsKey("form")) {
-          emit("released", id, runForm() ? "ok" : "lost");
+          emit("released", id, runForm());
         } else if (options.containsKey("next-term")) {
           client.election(names).run("", term -> {
             LockLostException loss = (terms++ == 0 ? this : second).guard(term);
@@ -158,8 +158,8 @@ public final class JavaAdapter {
       if (options.containsKey("exit")) System.exit(0);
     }
 
-    /** Returns false if the form has reported a loss. */
-    private boolean runForm() throws InterruptedException, TimeoutException {
+    /** Returns the last word of the event {@code released}. */
+    private String runForm() throws InterruptedException, TimeoutException {
       Duration limit = wait.equals("-") ? Duration.ofHours(1) : millis(wait);
       try {
         switch (options.get("form")) {
@@ -184,14 +184,14 @@ public final class JavaAdapter {
             }
           }
         }
-        return true;
+        return "ok";
       } catch (LockLostException e) {
-        return false;
+        return "lost";
       } catch (ExecutionException | ArithmeticException e) {
-        return true;
+        return options.get("form").equals("future") && e.getCause() instanceof IllegalStateException ? "refused" : "ok";
       } catch (InterruptedException e) {
         if (!isInterruptedInWork) throw e;
-        return options.containsKey("end");
+        return options.containsKey("end") ? "ok" : "lost";
       }
     }
 

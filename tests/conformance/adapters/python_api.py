@@ -54,5 +54,8 @@ def end_term(command: Acquire, lock: Any) -> None:
 
 
 def emit_failure(command: Acquire, error: Exception) -> None:
+    if command.form == "future" and isinstance(error, TypeError):
+        emit("released", command.id, "refused")
+        return
     reason = next((reason for kind, reason in _REASONS if isinstance(error, kind)), "error")
     emit("failed", command.id, reason, repr(error))

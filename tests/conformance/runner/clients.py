@@ -11,7 +11,7 @@ from .verdicts import TIMEOUT, Inconclusive, Rule, Violation
 
 _TLS_FIELDS = ("LOCKD_AUTHORITY", "LOCKD_CERTIFICATE", "LOCKD_KEY", "LOCKD_TOKEN_FILE")
 _EVENTS = {"granted": r"\d+( \w+)?", "failed": r"(timeout|cancelled|denied|unavailable|invalid|deadlock|error)( .*)?",
-           "checked": "held|lost", "jeopardy": "", "lost": "", "released": "ok|lost"}
+           "checked": "held|lost", "jeopardy": "", "lost": "", "released": "ok|lost|refused"}
 
 
 class Oracle:
@@ -201,6 +201,12 @@ class Request:
             raise Violation(Rule.HIDDEN_LOSS, f"the guard of {self} ended normally although the lock was lost")
         if not is_lost and (self._release_result == "lost" or self._was_notified):
             raise self._false_loss()
+
+    def expect_refused_work(self) -> None:
+        """Expects the guard to have failed, because its code has returned unfinished work."""
+        self._await(lambda: self._release_result, "leave its guard")
+        if self._release_result != "refused":
+            raise Violation(Rule.WRONG_RESULT, f"the guard of {self} ended normally although its work runs without the lock")
 
     def cancel(self) -> None:
         self.client.adapter.send("cancel", self.id)

@@ -98,12 +98,12 @@ def loss_is_logged(run: Run) -> None:
         hold.release(is_lost=True)
 
 
-@scenario(needs=["future", "log"], own_process=True)
+@scenario(needs=["future"])
 def unfinished_future(run: Run) -> None:
-    """If the guarded function returns work that is still running, the client keeps the lock for it, or warns."""
+    """If the guarded function returns work that is still running, the client keeps the lock for it, or the guard fails."""
     hold = run.client().acquire(run.new_lock(), options=["form=future"])
     if poll(lambda: not run.entries(hold, "holders"), 2):
-        expect_logged_once(hold, "unfinished")
+        hold.expect_refused_work()
     hold.release()
     run.expect_gone(hold)
 

@@ -110,16 +110,16 @@ public final class LockdClient implements AutoCloseable {
    * Waits for a lock without blocking, runs a task under it, and releases it when the task ends.
    *
    * <p>If the returned future is cancelled or times out before the task starts, or the executor rejects the task, then
-   * the task never runs and nothing stays held. A task that has started keeps its lock until it ends. If it
-   * returns an unfinished future, the client does not wait for that, and logs a warning.
+   * the task never runs and nothing stays held. A task that has started keeps its lock until it ends.
    *
    * @param <T> the result of the task
    * @param request what to lock
    * @param wait how long to wait in the queue; zero only tries
    * @param executor runs the task
    * @param task the work under the lock
-   * @return the task's result; it fails with {@link TimeoutException} if the lock stays busy, and with {@link
-   *     LockLostException} if the lock is lost
+   * @return the task's result; it fails with {@link TimeoutException} if the lock stays busy, with {@link
+   *     LockLostException} if the lock is lost, and with {@link IllegalStateException} if the task returns an
+   *     unfinished future or a stream, whose work the lock cannot protect
    */
   public <T> CompletableFuture<T> supplyLocked(LockRequest request, Duration wait, Executor executor,
       Function<Hold, T> task) {

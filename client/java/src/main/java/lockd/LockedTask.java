@@ -1,18 +1,18 @@
 package lockd;
 
+import java.util.Arrays;
+import java.util.Collection;
 import java.util.List;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
+import java.util.stream.BaseStream;
 
 /** Runs a task under a lock. Whichever comes first releases the hold: the task, or the end of its future. */
 final class LockedTask<T> {
-  private static final Set<String> WARNED = ConcurrentHashMap.newKeySet(); // the names of the tasks' classes
-
   private final CompletableFuture<T> result = new CompletableFuture<>();
   private final AtomicBoolean isClaimed = new AtomicBoolean();
   private final Executor executor;
@@ -54,9 +54,10 @@ final class LockedTask<T> {
       Acquirer.own(hold.state);
       value = task.apply(hold);
       // Waiting could be a deadlock, because the future may need this lock or this thread.
-      if (isUnfinished(value) && WARNED.add(task.getClass().getName())) {
-        Threads.log("a task of supplyLocked has returned an unfinished future, whose work continues without the lock "
-            + OpenHolds.names(List.of(hold.state)) + "; wait for the future before returning", null);
+      if (Arrays.stream(partsOf(value)).anyMatch(LockedTask::isUnfinished)) {
+        throw new IllegalStateException("the lock " + OpenHolds.names(List.of(hold.state)) + " cannot protect the "
+            + "unfinished future or the stream that the task of supplyLocked has returned; wait for the future or collect "
+            + "the stream before returning, or wrap it in an Optional if its work needs no lock");
       }
     } catch (Throwable e) {
       result.completeExceptionally(e);
@@ -65,11 +66,14 @@ final class LockedTask<T> {
     result.complete(value);
   }
 
+  /** Looks only into the JDK's own collections, because reading another one, such as an ORM's, can start a query. */
+  private static Object[] partsOf(Object value) {
+    if (value instanceof Collection<?> all && all.getClass().getModule() == List.class.getModule()) return all.toArray();
+    return value instanceof Object[] all ? all : new Object[] {value};
+  }
+
   private static boolean isUnfinished(Object value) {
-    try {
-      return value instanceof Future<?> future && !future.isDone();
-    } catch (UnsupportedOperationException e) { // It is a minimal CompletionStage.
-      return value instanceof CompletableFuture<?> stage && !stage.toCompletableFuture().isDone();
-    }
+    if (value instanceof CompletionStage<?> stage) return !stage.toCompletableFuture().isDone(); // It may lack isDone.
+    return value instanceof Future<?> future ? !future.isDone() : value instanceof BaseStream;
   }
 }

@@ -13,12 +13,14 @@ import static org.junit.Assert.assertTrue;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.Semaphore;
@@ -27,6 +29,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.logging.Logger;
+import java.util.stream.Stream;
 import lockd.LockdException.Reason;
 import lockd.TestNode.Worker;
 import org.junit.After;
@@ -174,6 +177,19 @@ public class RulesTest {
     assertTrue(hold.isHeld());
     gate.cancel(false); // The task throws.
     eventually(() -> isAvailable(client, exclusive("a")));
+  }
+
+  @Test
+  public void aTaskThatReturnsUnfinishedWorkFails() throws Exception {
+    CompletableFuture<Void> future = new CompletableFuture<>();
+    for (Object work : List.of(future, future.minimalCompletionStage(), new FutureTask<>(() -> 1), Stream.of(1),
+        List.of(1, future), new Object[] {null, future})) {
+      assertCause(IllegalStateException.class, client.supplyLocked(exclusive("a"), LONG, Runnable::run, hold -> work));
+    }
+    for (Object result : List.of(Optional.of(future), CompletableFuture.completedStage(1), List.of(1))) {
+      assertEquals(result, client.supplyLocked(exclusive("a"), LONG, Runnable::run, hold -> result).get());
+    }
+    assertTrue(isAvailable(client, exclusive("a")));
   }
 
   @Test
