@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <array>
 #include <ctime>
+#include <initializer_list>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 #include "protocol/base/text.h"
 #include "protocol/limits.h"
@@ -32,14 +32,32 @@ std::string PeriodKey(std::chrono::milliseconds start) {
   return key + "Z";
 }
 
-bool LooksLikeInterval(absl::string_view key) {
+// Removes the digits at the start of `text`, and returns their number.
+size_t ConsumeDigits(absl::string_view* text) {
+  const size_t count = std::min(text->find_first_not_of("0123456789"), text->size());
+  text->remove_prefix(count);
+  return count;
+}
+
+// All clients have this rule. A time such as 2030011507h has too many digits for an interval.
+bool LooksLikeInterval(const std::string& key) {
+  const std::string lower = absl::AsciiStrToLower(key);
   for (const absl::string_view word : {"hourly", "daily", "nightly", "weekly", "monthly"}) {
-    if (absl::StripPrefix(key, "@") == word) return true;
+    if (absl::StripPrefix(lower, "@") == word) return true;
   }
-  // Durations have no unit for weeks. A date such as 2030011507h is too long for an interval.
-  const int64_t ms =
-      ParseDurationMs(absl::StrReplaceAll(absl::AsciiStrToLower(key), {{"w", "d"}})).value_or(0);
-  return ms > 0 && ms <= kAtLeastMsMax;
+  absl::string_view rest = lower;
+  const auto consume_any = [&rest](std::initializer_list<absl::string_view> units) {
+    return std::ranges::any_of(
+        units, [&rest](absl::string_view unit) { return absl::ConsumePrefix(&rest, unit); });
+  };
+  while (!rest.empty()) {
+    const size_t digits = ConsumeDigits(&rest);
+    if (digits == 0 || (consume_any({"."}) && ConsumeDigits(&rest) == 0)) return false;
+    const bool is_duration =
+        consume_any({"ms", "s"}) ? digits <= 9 : consume_any({"m", "h", "d", "w"}) && digits <= 5;
+    if (!is_duration) return false;
+  }
+  return !key.empty();
 }
 
 }  // namespace
@@ -51,6 +69,14 @@ absl::StatusOr<Period> Period::Make(const std::string& name, std::chrono::millis
   constexpr milliseconds kLongest(kAtLeastMsMax);
   if ((every.count() == 0) == key.empty() || every.count() < 0 || every > kLongest) {
     return absl::InvalidArgumentError("set either every (1 ms to 31 days), or period and keep");
+  }
+  const bool is_interval = LooksLikeInterval(key);
+  if (is_interval || key.find_first_of("$`%") != std::string::npos) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "period key \"", EscapeName(key), "\" looks like ",
+        is_interval ? "an interval" : "an unexpanded variable or format (it has $, ` or %)",
+        "; the job runs only once for each key, so pass one that changes with each period, such "
+        "as the date, or use the option \"every\""));
   }
   milliseconds age(0);
   if (key.empty()) {
@@ -90,17 +116,9 @@ std::string Period::WhyTooLate() const {
 }
 
 std::string Period::DoubtOfKey() const {
-  const std::string subject = absl::StrCat("period key \"", EscapeName(key), "\" ");
-  const bool is_unexpanded = key.find_first_of("$`%") != std::string::npos;
-  if (is_unexpanded || LooksLikeInterval(key)) {
-    return absl::StrCat(subject, "looks like an ",
-                        is_unexpanded ? "unexpanded variable or format" : "interval",
-                        "; the job runs only once for each key, so the key must change with each "
-                        "period, such as the date");
-  }
   for (const absl::string_view part : {"/done/", "/failed/"}) {
     if (absl::StrContains("/" + key, part)) {
-      return absl::StrCat(subject, "has the part ", part.substr(1),
+      return absl::StrCat("period key \"", EscapeName(key), "\" has the part ", part.substr(1),
                           ", so lockctl jobs will show it under another job");
     }
   }

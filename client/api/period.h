@@ -29,7 +29,7 @@ struct Period {
   [[nodiscard]] AcquireOptions FailureOptions() const { return {.wait = kTry, .at_least = length}; }
   // Returns an empty string if a free marker still proves that the job is due.
   [[nodiscard]] std::string WhyTooLate() const;
-  // Returns a warning if the key is probably a mistake, and an empty string otherwise.
+  // Returns a warning if `lockctl jobs` would misread the key, and an empty string otherwise.
   [[nodiscard]] std::string DoubtOfKey() const;
 
   std::string key;

@@ -18,14 +18,14 @@ const (
 )
 
 var (
-	intervalKey = regexp.MustCompile(`^(([0-9]{1,5}(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly))$`)
+	intervalKey = regexp.MustCompile(`(?i)^(([0-9]{1,9}(\.[0-9]+)?m?s|[0-9]{1,5}(\.[0-9]+)?[mhdw])+|@?(hourly|daily|nightly|weekly|monthly))$`)
 	markerInKey = regexp.MustCompile(`(?:^|/)(done/|failed/)`)
 )
 
 // A Period selects the run of a scheduled job. Set either Every, or Key and Keep.
 type Period struct {
 	Every time.Duration // the length of the periods, which are counted in UTC from the epoch
-	Key   string        // a key of your own, such as the scheduled date
+	Key   string        // a key of your own, such as the scheduled date; not an interval such as "24h"
 	Keep  time.Duration // how long the cluster remembers that the period is done; at most 31 days
 	Wait  time.Duration // how long to wait for another run; the default is Keep
 }
@@ -117,19 +117,10 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 
 // warnOfKey logs once for each suspect part of a key, because the rest changes with each period.
 func (c *Client) warnOfKey(key string) {
-	const advice = "the job runs only once for each key, so the key must change with each period, such as the date"
-	var part, problem string
-	if intervalKey.MatchString(key) {
-		part, problem = key, "looks like an interval; "+advice
-	} else if at := strings.IndexAny(key, "$`%"); at >= 0 {
-		part, problem = key[at:at+1], "looks like an unexpanded variable or format; "+advice
-	} else if found := markerInKey.FindStringSubmatch(key); found != nil {
-		part, problem = found[1], "has the part "+found[1]+", so lockctl jobs will show it under another job"
-	} else {
-		return
-	}
-	if _, hasWarned := c.warnedKeys.LoadOrStore(part, true); !hasWarned {
-		awaitDone(c.config.warn("period key %q %s", key, problem))
+	if found := markerInKey.FindStringSubmatch(key); found != nil {
+		if _, hasWarned := c.warnedKeys.LoadOrStore(found[1], true); !hasWarned {
+			awaitDone(c.config.warn("period key %q has the part %s, so lockctl jobs will show it under another job", key, found[1]))
+		}
 	}
 }
 
@@ -188,6 +179,14 @@ func (c *Client) touch(ctx context.Context, name string, options ...Option) erro
 func (p *Period) complete(now time.Time) (age time.Duration, err error) {
 	if (p.Every == 0) == (p.Key == "") {
 		return 0, fail(ErrInvalid, "a Period needs either Every, or Key and Keep")
+	}
+	if isInterval := intervalKey.MatchString(p.Key); isInterval || strings.ContainsAny(p.Key, "$`%") {
+		mistake := "an unexpanded variable or format (it has $, ` or %)"
+		if isInterval {
+			mistake = "an interval"
+		}
+		return 0, fail(ErrInvalid, "period key %q looks like %s; the job runs only once for each key, so pass one that "+
+			"changes with each period, such as the date, or use Every", p.Key, mistake)
 	}
 	if p.Key == "" {
 		if p.Every < 0 || p.Every > atLeastMax || p.Every%time.Millisecond != 0 {

@@ -50,11 +50,28 @@ func expectOnce(t *testing.T, results <-chan onceResult, ran bool, kinds ...erro
 
 func succeed(context.Context) error { return nil }
 
-func TestOnceRunsWithOneWarningIfTheKeyIsProbablyAMistake(t *testing.T) {
+func TestOnceRefusesAKeyThatWouldNeverChange(t *testing.T) {
 	t.Parallel()
-	for key, text := range map[string]string{"24h": "an interval", "1h1.5ms": "an interval", "@daily": "an interval",
-		"%F": "unexpanded", "$DAY": "unexpanded",
-		"done/1": "another job", "a/failed/1": "another job", "24": "", "24h-1": "", "daily-1": "", "undone/1": ""} {
+	table, err := os.ReadFile("../../tests/once/period_keys.txt")
+	expect(t, err)
+	client := newFakeNode(t, usual).client
+	for _, line := range strings.Split(strings.TrimSpace(string(table)), "\n") {
+		row := strings.Fields(line)
+		if row[0] == "#" {
+			continue
+		}
+		result := startOnce(client, Period{Key: row[0], Keep: time.Hour}, succeed)
+		if row[1] == "accepted" {
+			expectOnce(t, result, true)
+		} else {
+			expectText(t, receive(t, result).err, ErrInvalid, row[1])
+		}
+	}
+}
+
+func TestOnceRunsWithOneWarningIfTheKeyHasThePartOfAMarker(t *testing.T) {
+	t.Parallel()
+	for key, text := range map[string]string{"done/1": "another job", "a/failed/1": "another job", "undone/1": ""} {
 		client := newFakeNode(t, usual).client
 		warnings := countWarnings(client, text)
 		for i := 0; i < 2; i++ {

@@ -14,7 +14,7 @@ const EARLY_MS_MAX = 500;
 // A probe is a lease of its own. If its caller dies or its release fails, it blocks the marker until this maximum hold ends.
 const PROBE_MS = 10_000;
 const STALE_PROBE_MS = PROBE_MS + 1000;
-const INTERVAL = /^(([0-9]{1,5}(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly))$/;
+const INTERVAL = /^(([0-9]{1,9}(\.[0-9]+)?m?s|[0-9]{1,5}(\.[0-9]+)?[mhdw])+|@?(hourly|daily|nightly|weekly|monthly))$/i;
 
 /** @type {WeakSet<Lock>} the locks whose job has not started */
 export const unusedLocks = new WeakSet();
@@ -26,6 +26,10 @@ export const unusedLocks = new WeakSet();
 export function periodOf({everyMs, period, keepMs}, now) {
   check(everyMs ? period === undefined : period && typeof period === "string" && keepMs,
     "once needs either everyMs, or period and keepMs");
+  const isInterval = INTERVAL.test(period ?? "");
+  check(!isInterval && !/[$`%]/.test(period ?? ""), `period key ${JSON.stringify(period)} looks like ` +
+    (isInterval ? "an interval" : "an unexpanded variable or format (it has $, ` or %)") +
+    "; the job runs only once for each key, so pass one that changes with each period, such as the date, or use everyMs");
   const every = everyMs || 1;
   const keep = keepMs ?? Math.min(KEEP_PERIODS * every, KEEP_MS_MAX);
   const early = Math.min(EARLY_MS_MAX, Math.floor(every / 10));
@@ -41,16 +45,10 @@ export function periodOf({everyMs, period, keepMs}, now) {
 export function keyWarner(log) {
   const warned = new Set();
   return (key) => {
-    const isInterval = INTERVAL.test(key);
-    const sign = /[$`%]/.exec(key)?.[0];
-    const part = isInterval ? key : sign ?? /(?:^|\/)(done\/|failed\/)/.exec(key)?.[1];
+    const part = /(?:^|\/)(done\/|failed\/)/.exec(key)?.[1];
     if (!part || warned.has(part)) return;
     warned.add(part);
-    const problem = isInterval || sign
-      ? `looks like an ${sign ? "unexpanded variable or format" : "interval"}; the job runs only once for each key, ` +
-        "so the key must change with each period, such as the date"
-      : `has the part ${part}, so lockctl jobs will show it under another job`;
-    log(`lockd: period key ${JSON.stringify(key)} ${problem}`);
+    log(`lockd: period key ${JSON.stringify(key)} has the part ${part}, so lockctl jobs will show it under another job`);
   };
 }
 

@@ -13,7 +13,7 @@ _KEEP_MAX = 31 * 24 * 3600
 _KEEP_PERIODS = 3
 # Schedulers can fire early. A call this close to the next period, and in the last tenth of its own, belongs to the next one.
 _EARLY_MS_MAX = 500
-_INTERVAL = r"([0-9]{1,5}(\.[0-9]+)?(ms|s|m|h|d|w))+|@?(hourly|daily|nightly|weekly|monthly)"
+_INTERVAL = r"(?ai)([0-9]{1,9}(\.[0-9]+)?m?s|[0-9]{1,5}(\.[0-9]+)?[mhdw])+|@?(hourly|daily|nightly|weekly|monthly)"
 _WARNED: dict[str, object] = {}  # by the suspect part of a key, because the rest changes with each period
 
 
@@ -22,19 +22,15 @@ def key_of(start_ms: int) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(seconds)) + (f".{rest:03}Z" if rest else "Z")
 
 
-def _warn_of_key(key: str) -> None:
-    advice = "the job runs only once for each key, so the key must change with each period, such as the date"
-    if re.fullmatch(_INTERVAL, key):
-        part, problem = key, f"looks like an interval; {advice}"
-    elif found := re.search("[$`%]", key):
-        part, problem = found[0], f"looks like an unexpanded variable or format; {advice}"
-    elif found := re.search("/(done/|failed/)", "/" + key):
-        part, problem = found[1], f"has the part {found[1]}, so lockctl jobs will show it under another job"
-    else:
-        return
+def _check_key(key: str) -> None:
+    is_interval = re.fullmatch(_INTERVAL, key)
+    if is_interval or re.search("[$`%]", key):
+        mistake = "an interval" if is_interval else "an unexpanded variable or format (it has $, ` or %)"
+        raise ValueError(f'period key "{one_line(key)}" looks like {mistake}; the job runs only once for each key, so pass '
+                         "one that changes with each period, such as the date, or use every")
     call = object()
-    if _WARNED.setdefault(part, call) is call:
-        callbacks.LOG.warning('period key "%s" %s', key, problem)
+    if (found := re.search("/(done/|failed/)", "/" + key)) and _WARNED.setdefault(found[1], call) is call:
+        callbacks.LOG.warning('period key "%s" has the part %s, so lockctl jobs will show it under another job', key, found[1])
 
 
 def _check_held(lock: BaseLock) -> None:
@@ -67,7 +63,7 @@ class Period:
         self.length = max(length, self.keep * 1000 // _KEEP_PERIODS / 1000) if every is None else length
         self._deadline = start + self.keep
         self._waits_until = clock.now() + arguments.time_limit("wait", self.wait)
-        _warn_of_key(records.decode(arguments.name_bytes(key)))
+        _check_key(records.decode(arguments.name_bytes(key)))
 
     @contextlib.contextmanager
     def probing(self, lock: BaseLock, timeout: float) -> Iterator[None]:

@@ -47,16 +47,30 @@ TEST_P(Once, AJobThatIsDoneDoesNotRunAgainInItsPeriod) {
   EXPECT_EQ(runs_, 1);
 }
 
-TEST(PeriodKey, OneThatLooksLikeAnIntervalRunsWithAWarning) {
+TEST(PeriodKey, OneThatWouldNeverChangeIsRefused) {
+  std::ifstream table("tests/once/period_keys.txt");
+  ASSERT_TRUE(table.is_open());
+  for (std::string line; std::getline(table, line);) {
+    if (line.starts_with('#')) continue;
+    std::string key;
+    std::string result;
+    std::istringstream(line) >> key >> result;
+    const absl::Status status = internal::Period::Make("report", 0h, key, 72h).status();
+    const std::string outcome = status.ok() ? "accepted" : std::string(status.message());
+    EXPECT_NE(outcome.find(result), std::string::npos) << key << ": " << outcome;
+  }
+}
+
+TEST(PeriodKey, OneWithThePartOfAMarkerRunsWithAWarning) {
   const LoopbackNode node;
   ClientOptions options = At(node);
   std::string warned;
   options.quiet = false;
   options.on_warning = [&](const std::string& text) { warned += text; };
   BlockingClient client(options);
-  const PeriodResult result = RunOncePerPeriod(client, "report", {.period = "24h", .keep = 72h},
+  const PeriodResult result = RunOncePerPeriod(client, "report", {.period = "done/1", .keep = 72h},
                                                [](const auto&...) { return true; });
-  EXPECT_NE(warned.find("looks like an interval"), std::string::npos);
+  EXPECT_NE(warned.find("under another job"), std::string::npos);
   EXPECT_EQ(result.status, PeriodStatus::kRan);
 }
 

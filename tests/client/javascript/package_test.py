@@ -228,15 +228,23 @@ class Package(SharedClusterTest):
                 await assert.rejects(other.lock(name, {{atLeastMs: 1000, signal: AbortSignal.timeout(100)}}));
                 assert.equal(log.filter((line) => /may stay locked.*no lockd node replied/.test(line)).length, 2);""", cluster)
 
-    def test_a_period_key_that_is_probably_a_mistake_runs_with_one_warning(self) -> None:
+    def test_a_period_key_that_would_never_change_is_refused(self) -> None:
+        rows = [line.split() for line in (ROOT / "tests/once/period_keys.txt").read_text().splitlines() if not line.startswith("#")]
+        self.run_program(f"""
+            for (const [period, result] of {json.dumps(rows)}) {{
+              const run = client.once(name, () => {{}}, {{period, keepMs: 600_000}});
+              if (result === "accepted") assert(await run, period);
+              else await assert.rejects(run, {{code: "invalid", message: new RegExp(result)}}, period);
+            }}""")
+
+    def test_a_period_key_with_the_part_of_a_marker_runs_with_one_warning(self) -> None:
         self.run_program("""
-            const keys = ["2030011507h", "24h-1", "daily-1", "undone/1", "24h", "1h1.5ms", "@daily", "done/1", "a/failed/1",
-                "%F", "$DAY", "%Y", "a/done/2"];
+            const keys = ["undone/1", "done/1", "a/failed/1", "a/done/2"];
             for (const period of keys) {
               for (const isDue of [true, false]) assert.equal(await client.once(name, () => {}, {period, keepMs: 600_000}), isDue);
             }
-            assert.deepEqual(log.map((line) => line.split('"')[1]), keys.slice(4, 11));
-            assert.match(log.join(), /looks like an interval.*under another job/);""")
+            assert.deepEqual(log.map((line) => line.split('"')[1]), keys.slice(1, 3));
+            assert.match(log.join(), /under another job/);""")
 
     def test_an_unconfirmed_resignation_is_logged(self) -> None:
         self.run_program("""

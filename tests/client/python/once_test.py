@@ -48,15 +48,22 @@ class BlockingTest(unittest.TestCase):
         self.cluster.ask("unlock", self.marker, "--now")
         self.assertEqual([self.once(period="q"), self.once(), self.runs], [True, True, ["p", "q", "p"]])
 
-    def test_a_key_that_is_probably_a_mistake_runs_with_one_warning(self):
-        keys = ["2030011507h", "24h-1", "daily-1", "undone/1", "24h", "1h1.5ms", "@daily", "done/1", "a/failed/1",
-            "%F", "$DAY", "%Y", "a/done/2"]
+    def test_a_key_that_would_never_change_is_refused(self) -> None:
+        lines = (Path(__file__).parents[2] / "once/period_keys.txt").read_text().splitlines()
+        for key, result in (line.split() for line in lines if not line.startswith("#")):
+            with self.subTest(key):
+                if result == "accepted":
+                    self.assertTrue(self.once(period=key))
+                else:
+                    self.assertRaisesRegex(ValueError, result, self.once, period=key)
+
+    def test_a_key_with_the_part_of_a_marker_runs_with_one_warning(self) -> None:
+        keys = ["undone/1", "done/1", "a/failed/1", "a/done/2"]
         self.enterContext(mock.patch.object(once, "_WARNED", {}))
         with self.assertLogs("lockd") as log:
             self.assertEqual([[self.once(period=key), self.once(period=key)] for key in keys], [[True, False]] * len(keys))
-        self.assertEqual([line.split('"')[1] for line in log.output], keys[4:11])
-        self.assertIn("looks like an interval", log.output[0])
-        self.assertIn("under another job", log.output[3])
+        self.assertEqual([line.split('"')[1] for line in log.output], keys[1:3])
+        self.assertIn("under another job", log.output[0])
 
     def test_a_waiter_takes_over_after_a_failure_even_with_hold_options(self):
         def fail(lock, period):

@@ -44,7 +44,7 @@ int HeldCommand::Run(const Arguments& arguments) const {
   if (!arguments.json) {
     WarnOfDoubtfulName(names, runs_program());
     const std::string doubt = lock.period && !lock.quiet ? lock.period->DoubtOfKey() : "";
-    if (!doubt.empty()) PrintMessage(absl::StrCat("warning: ", doubt, "; see also --every"));
+    if (!doubt.empty()) PrintMessage(absl::StrCat("warning: ", doubt));
   }
   return RunLock(arguments, lock);
 }

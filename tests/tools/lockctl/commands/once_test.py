@@ -36,15 +36,17 @@ class OnceTest(LockctlTest):
             job.expect("got").process.communicate(b"\n")
             job.exits(status).expect("may run again")
 
-    def test_a_doubtful_key_runs_with_a_warning(self):
+    def test_a_key_that_would_never_change_is_refused_even_if_quiet(self) -> None:
+        for key, mistake in {"24h": "an interval", "@daily": "an interval", "$(date +%F)": "unexpanded"}.items():
+            job = self.start("once", "job", "--quiet", "--period", key, "--keep=1h", *STEADY, "-c", "echo ran")
+            self.assertEqual(job.exits(2).expect(mistake).out, "")
+
+    def test_a_key_with_the_part_of_a_marker_runs_with_a_warning(self):
         def run(key):
             return self.start("once", "job", "--period", key, "--keep=1h", *STEADY, "-c", "echo ran").exits(0)
 
-        for doubt, keys in {"an interval": ("24h", "1h30m", "1w", "@daily"), "unexpanded": ("$(date +%F)", "%F"),
-                            "another job": ("a/done/b", "failed/b")}.items():
-            for key in keys:
-                self.assertEqual(run(key).expect(doubt).out, "ran\n")
-        self.assertEqual(run("24h").expect("an interval").out, "")
+        for key in ("a/done/b", "failed/b"):
+            self.assertEqual(run(key).expect("another job").out, "ran\n")
         for key in ("0", "20270101", "2027010107h", "2027-01-01", "2027w01", "2027/01/done", "Monday"):
             self.assertNotIn("warning", run(key).err)
 

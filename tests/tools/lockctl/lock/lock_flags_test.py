@@ -181,7 +181,7 @@ class LockFlagsTest(LockctlTest):
     def test_json_draws_no_hint_and_quiet_only_that_of_an_unintended_lock(self) -> None:
         for flag in ("--json", "--quiet"):
             for words in (("lock", "a", "-n", "5", *STEADY, flag, "--", "true"),
-                          ("once", "b", "--period=24h", "--keep=1h", *STEADY, flag, "--", "true"),
+                          ("once", "b", "--period=done/1", "--keep=1h", *STEADY, flag, "--", "true"),
                           ("acquire", "c", "-n", "6", "--shared", "--ttl=1m", f"--lease-file=lease{flag}", flag)):
                 with self.subTest(words):
                     self.assertEqual("warning" in self.start(*words).exits(0).err, flag == "--quiet" and "-n" in words)

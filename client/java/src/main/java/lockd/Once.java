@@ -18,8 +18,8 @@ public final class Once {
   private static final Duration KEEP_MAX = Duration.ofDays(31);
   private static final int KEEP_PERIODS = 3;
   private static final long EARLY_MS_MAX = 500;
-  private static final Pattern INTERVAL =
-      Pattern.compile("([0-9]{1,5}(\\.[0-9]+)?(ms|s|m|h|d|w))++|@?(hourly|daily|nightly|weekly|monthly)");
+  private static final Pattern INTERVAL = Pattern.compile(
+      "(?i)([0-9]{1,9}(\\.[0-9]+)?m?s|[0-9]{1,5}(\\.[0-9]+)?[mhdw])++|@?(hourly|daily|nightly|weekly|monthly)");
   private static final Pattern UNEXPANDED = Pattern.compile("[$`%]");
   private static final Pattern MARKER_PART = Pattern.compile("(?:^|/)(done/|failed/)");
   /** Has only the suspect part of each key, because the rest changes with each period. */
@@ -73,11 +73,18 @@ public final class Once {
   /**
    * {@return a period with a key of your own}
    *
-   * @param key the same on all replicas, such as the scheduled date
+   * @param key the same on all replicas, such as the scheduled date. An interval such as {@code 24h} is
+   *     invalid, and so is a key with {@code $}, {@code `} or {@code %}.
    * @param keep how long the cluster remembers that the period is done; at most 31 days
    */
   public static Once period(String key, Duration keep) {
     if (key.isEmpty()) throw new IllegalArgumentException("the key of the period is empty");
+    boolean isInterval = INTERVAL.matcher(key).matches();
+    if (isInterval || UNEXPANDED.matcher(key).find()) {
+      throw new IllegalArgumentException("period key \"" + LockRequest.oneLine(key) + "\" looks like "
+          + (isInterval ? "an interval" : "an unexpanded variable or format (it has $, ` or %)") + "; the job runs only once "
+          + "for each key, so pass one that changes with each period, such as the date, or use Once.every");
+    }
     return new Once(0, key, keep, null);
   }
 
@@ -159,14 +166,8 @@ public final class Once {
   }
 
   private static void warnOfKey(String key) {
-    String advice = "the job runs only once for each key, so the key must change with each period, such as the date";
-    Matcher sign = UNEXPANDED.matcher(key);
     Matcher part = MARKER_PART.matcher(key);
-    if (INTERVAL.matcher(key).matches() && WARNED.add(key)) {
-      Threads.log("period key \"" + key + "\" looks like an interval; " + advice, null);
-    } else if (sign.find() && WARNED.add(sign.group())) {
-      Threads.log("period key \"" + key + "\" looks like an unexpanded variable or format; " + advice, null);
-    } else if (part.find() && WARNED.add(part.group(1))) {
+    if (part.find() && WARNED.add(part.group(1))) {
       Threads.log("period key \"" + key + "\" has the part " + part.group(1)
           + ", so lockctl jobs will show it under another job", null);
     }

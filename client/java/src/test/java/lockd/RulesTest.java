@@ -11,6 +11,8 @@ import static org.junit.Assert.assertFalse;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -308,17 +310,29 @@ public class RulesTest {
   }
 
   @Test
-  public void aPeriodKeyThatIsProbablyAMistakeRunsWithOneWarning() throws Exception {
-    List<String> keys =
-        List.of("2030011507h", "24h-1", "daily-1", "undone/1", "24h", "1h1.5ms", "@daily", "done/1", "a/failed/1",
-            "%F", "$DAY", "%Y", "a/done/2");
+  public void aPeriodKeyThatWouldNeverChangeIsRefused() throws Exception {
+    for (String line : Files.readAllLines(Path.of("../../tests/once/period_keys.txt"))) {
+      if (line.startsWith("#")) continue;
+      String[] row = line.split(" +");
+      if (row[1].equals("accepted")) {
+        Once.period(row[0], LONG);
+      } else {
+        String message = assertThrows(line, IllegalArgumentException.class, () -> Once.period(row[0], LONG)).getMessage();
+        assertTrue(message, message.contains(row[1]));
+      }
+    }
+  }
+
+  @Test
+  public void aPeriodKeyWithThePartOfAMarkerRunsWithOneWarning() throws Exception {
+    List<String> keys = List.of("undone/1", "done/1", "a/failed/1", "a/done/2");
     for (String key : keys) {
       assertTrue(client.once(exclusive("job"), Once.period(key, LONG), (hold, period) -> {}));
       assertFalse(client.once(exclusive("job"), Once.period(key, LONG), (hold, period) -> {}));
     }
-    assertEquals(keys.subList(4, 11),
+    assertEquals(keys.subList(1, 3),
         warnings.stream().filter(line -> line.startsWith("period key")).map(line -> line.split("\"")[1]).toList());
-    assertTrue(warnings.toString().matches(".*looks like an interval.*under another job.*"));
+    assertTrue(warnings.toString().contains("under another job"));
   }
 
   private void sleep(long seconds) {
