@@ -3,7 +3,6 @@ package lockd
 import (
 	"context"
 	"sort"
-	"strings"
 	"time"
 
 	"lockd/internal/pb"
@@ -77,6 +76,8 @@ func (c *lockContext) check() {
 	for ; c != nil; c = c.enclosing {
 		if err := c.lock.Err(); err != nil {
 			c.cancel(err)
+		} else if loss := firstLoss(c.lock.outer); loss != nil {
+			c.cancel(loss)
 		}
 	}
 }
@@ -126,15 +127,12 @@ func (l *Lock) setNested(isNested bool) {
 	}
 }
 
-// inheritLoss loses the lock if an outer one is lost. The caller must hold no Client.mu.
-func (l *Lock) inheritLoss() {
-	if loss := firstLoss(l.outer); loss != nil {
-		l.client.mu.Lock()
-		defer l.client.mu.Unlock()
-		if l.acquire.stage == stageHeld {
-			l.acquire.lose(describeOuter(loss), loss)
-		}
-	}
+// cancelContexts stops the work under the lock, which stays held. The caller must hold no Client.mu.
+func (l *Lock) cancelContexts(cause error) {
+	l.client.mu.Lock()
+	cancels := l.acquire.cancels
+	l.client.mu.Unlock()
+	cancelAll(cancels, cause)
 }
 
 func firstLoss(holds []outerHold) (loss error) {
@@ -153,10 +151,6 @@ func firstLoss(holds []outerHold) (loss error) {
 func survivesLoss(ctx context.Context) bool {
 	enclosingContext(ctx).check()
 	return ctx.Err() == nil
-}
-
-func describeOuter(loss error) string {
-	return "the outer " + strings.TrimPrefix(loss.Error(), "lockd: ")
 }
 
 // namesIn lists the holds in one cluster for its deadlock detection. The ids of a hold never change,

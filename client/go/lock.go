@@ -3,6 +3,7 @@ package lockd
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -35,7 +36,8 @@ type Lock struct {
 //
 // Locks are not re-entrant. If ctx derives from the context of a lock that blocks the request,
 // even indirectly through other clients, Lock returns ErrDeadlock. If a lock from whose context ctx
-// derives is lost, the new lock is lost too. Detach prevents both.
+// derives is lost, the contexts of the new lock are cancelled, although it stays held. Detach
+// prevents both.
 func (c *Client) Lock(ctx context.Context, name string, options ...Option) (*Lock, error) {
 	return c.lock(ctx, ctx, name, options, -1)
 }
@@ -97,7 +99,6 @@ func (c *Client) lock(ctx, limited context.Context, name string, options []Optio
 		if err == nil {
 			lock := &Lock{client: c, acquire: a, outer: outer}
 			lock.setNested(true)
-			lock.inheritLoss()
 			return lock, nil
 		}
 		if err != errRetry {
@@ -108,7 +109,7 @@ func (c *Client) lock(ctx, limited context.Context, name string, options []Optio
 		}
 		if limited.Err() != nil {
 			if loss := firstLoss(outer); loss != nil {
-				return nil, notGranted(loss, request, describeOuter(loss)).because(ctx.Err())
+				return nil, notGranted(loss, request, "the outer "+strings.TrimPrefix(loss.Error(), "lockd: ")).because(ctx.Err())
 			}
 			return nil, c.explainTimeout(ctx.Err(), request, last)
 		}
@@ -212,7 +213,6 @@ func (l *Lock) Abandoned() bool { return l.acquire.grant.Previous != 0 }
 // ErrLost, or ErrUnlocked. It reads only the local clock, and reports a loss before the cluster can
 // grant the lock to another client.
 func (l *Lock) Err() error {
-	l.inheritLoss()
 	l.client.mu.Lock()
 	defer l.client.mu.Unlock()
 	l.acquire.checkDeadlines()
@@ -230,7 +230,6 @@ func (a *acquire) endReason() error {
 // lock would be lost, or when the lock ends. If a renewal then succeeds, the lock stays held, and
 // the next call returns an open channel.
 func (l *Lock) Jeopardy() <-chan struct{} {
-	l.inheritLoss()
 	l.client.mu.Lock()
 	defer l.client.mu.Unlock()
 	a := l.acquire
@@ -243,8 +242,8 @@ func (l *Lock) Jeopardy() <-chan struct{} {
 	return signal
 }
 
-// Context returns a context that is cancelled when the lock is lost or unlocked. Err has the reason,
-// and so has context.Cause.
+// Context returns a context that is cancelled when the lock is lost or unlocked, or when an outer
+// lock is lost. context.Cause has the reason.
 func (l *Lock) Context() context.Context {
 	l.once.Do(func() { l.ctx = l.newContext(context.Background()) })
 	return l.ctx
@@ -259,7 +258,6 @@ func (l *Lock) Unlock() error { return l.unlock(false) }
 
 // unlock releases the lock. If it is unused, the next holder still learns of an earlier crash.
 func (l *Lock) unlock(isUnused bool) error {
-	l.inheritLoss()
 	l.setNested(false)
 	c, a := l.client, l.acquire
 	c.mu.Lock()
@@ -280,7 +278,7 @@ func (l *Lock) unlock(isUnused bool) error {
 		c.mu.Lock()
 	}
 	if a.err != nil && !a.isOver && !a.isRevoked && !isUnused {
-		s.dropLost(a)
+		s.leave(a, neverMs) // Close has lost it, and only the end of the session can end it as lost.
 	}
 	if request := s.giveBackIfLost(); request != nil {
 		c.awaitBriefly(c.lost.answered, func() bool { return !c.lost.isPending(request) })

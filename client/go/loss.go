@@ -48,7 +48,7 @@ func (a *acquire) signalLoss(why string, cause error) bool {
 	a.signalJeopardy()
 	go cancelAll(a.cancels, a.err) // Cancelling calls the parent contexts, which may need Client.mu.
 	for inner := range a.nested {
-		go inner.inheritLoss()
+		go inner.cancelContexts(a.err)
 	}
 	return true
 }
@@ -119,21 +119,4 @@ func (s *session) leave(a *acquire, untilMs int64) {
 		s.lostUntilMs = untilMs
 	}
 	s.forget(a)
-}
-
-// dropLost handles the Unlock of a lock that was lost through Close or through an outer lock. Only
-// the end of the session can end it as lost. If the session is still needed, it is released.
-func (s *session) dropLost(a *acquire) {
-	if s.client.isClosing {
-		s.leave(a, neverMs)
-		return
-	}
-	isNeeded := s.unsent.Len() > 0 || !s.window.isSettled()
-	for _, other := range s.acquires {
-		if isNeeded || other.stage < stageHeld || other.err == nil {
-			return
-		}
-	}
-	s.isLost = true
-	s.end("")
 }

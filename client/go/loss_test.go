@@ -47,38 +47,29 @@ func TestKeepAlivesDoNotRenewTheGracePeriod(t *testing.T) {
 	expectText(t, lock.Err(), ErrLost, "grace period of 1m0s")
 }
 
-func TestALockThatIsLostWithItsOuterLockIsGivenBackUnlessItsSessionIsNeeded(t *testing.T) {
+func TestAnInnerLockOutlivesItsOuterLockAndIsReleased(t *testing.T) {
 	t.Parallel()
-	for _, isNeeded := range []bool{false, true} {
-		first, second := newFakeNode(t, usual), newFakeNode(t, usual)
-		inner, err := second.client.Lock(hold(t, first.client, "outer").Context(), "inner")
+	for _, holdsAnother := range []bool{false, true} {
+		nodes := newCluster(t, 1)
+		client := nodes.client()
+		if holdsAnother {
+			hold(t, client, "other")
+		}
+		outer := hold(t, client, "outer")
+		inner, err := client.Lock(outer.Context(), "inner", LockDelay(time.Hour))
 		expect(t, err)
-		if isNeeded {
-			other := hold(t, second.client, "other")
-			defer func() { expect(t, other.Unlock()) }()
+		client.mu.Lock()
+		client.session.onMarks(&pb.HoldMarks{RevokedAcquireIds: []uint64{outer.acquire.id}})
+		client.mu.Unlock()
+		expect(t, inner.Context().Err(), context.Canceled)
+		expect(t, inner.Err())
+		expect(t, inner.Unlock())
+		next, err := nodes.client().TryLock(background, "inner")
+		if expect(t, err); next.Abandoned() {
+			t.Error("the inner lock has not ended as released")
 		}
-		first.suspend(2 * first.client.config.TTL)
-		expect(t, inner.Unlock(), ErrLost)
-		if isNeeded {
-			received[*pb.ReleaseRequest](t, second, 1)
-		} else {
-			received[*pb.AbandonSessionRequest](t, second, 1)
-		}
+		expect(t, outer.Unlock(), ErrLost)
 	}
-}
-
-func TestALockThatIsLostWithARevokedOuterLockIsGivenBack(t *testing.T) {
-	t.Parallel()
-	node := newFakeNode(t, usual)
-	outer := hold(t, node.client, "outer")
-	inner, err := node.client.Lock(outer.Context(), "inner")
-	expect(t, err)
-	node.client.mu.Lock()
-	node.client.session.onMarks(&pb.HoldMarks{RevokedAcquireIds: []uint64{1}})
-	node.client.mu.Unlock()
-	expect(t, inner.Unlock(), ErrLost)
-	expect(t, outer.Unlock(), ErrLost)
-	received[*pb.AbandonSessionRequest](t, node, 1)
 }
 
 // The program may exit next, so these calls wait for their replies. Here those never come.
@@ -91,14 +82,9 @@ func TestAWithdrawalAndAGiveBackAreAwaited(t *testing.T) {
 			t.Error(what, "has returned before its reply")
 		}
 	}
-	outer := hold(t, node.client, "outer")
-	inner, err := node.client.Lock(outer.Context(), "inner")
-	expect(t, err)
-	node.client.mu.Lock()
-	node.client.session.onMarks(&pb.HoldMarks{RevokedAcquireIds: []uint64{1}})
-	node.client.mu.Unlock()
-	expect(t, inner.Unlock(), ErrLost)
-	expectWait("Unlock", func() { expect(t, outer.Unlock(), ErrLost) })
+	lock := hold(t, node.client, "a")
+	node.suspend(2 * node.client.config.TTL)
+	expectWait("Unlock", func() { expect(t, lock.Unlock(), ErrLost) })
 
 	node = newFakeNode(t, always[*pb.AcquireRequest](silence).and(always[*pb.CancelRequest](silence)))
 	ctx, cancel := context.WithCancel(context.Background())
@@ -165,8 +151,11 @@ func TestLossReachesNestedWork(t *testing.T) {
 	received[*pb.AcquireRequest](t, second, 3)
 	first.suspend(first.client.config.TTL)
 	receive(t, done)
-	expect(t, receive(t, waiter), ErrLost, context.Canceled)
-	expectText(t, inner.Unlock(), ErrLost, `"outer" is lost: the session was not renewed`)
+	err = receive(t, waiter)
+	expect(t, err, context.Canceled)
+	expectText(t, err, ErrLost, `"outer" is lost: the session was not renewed`)
+	expect(t, inner.Unlock())
+	expect(t, apart.Context().Err())
 	expect(t, apart.Unlock())
 	received[*pb.ReleaseRequest](t, second, 2)
 }
