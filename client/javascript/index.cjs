@@ -1230,10 +1230,7 @@ var TIMEOUT_MS = 1e4;
 var WHY_BUSY = "it is held or delayed, or an earlier request waits for it; see lockctl explain";
 var guards = new import_node_async_hooks.AsyncLocalStorage();
 var detach = (work) => guards.run([], work);
-function surelyConflict(a, b) {
-  const modes = [a, b].map((claim) => claim.mode ?? (claim.of ? "permits" : "exclusive"));
-  return a.name === b.name && (modes.includes("exclusive") || modes.every((mode) => mode === "update"));
-}
+var show = (claims) => claims.map(({ name }) => JSON.stringify(unescapeText(name))).join(", ");
 var isHolding = ({ state }) => state === "held" || state === "revoked";
 var toHolder = ({ owner_id, value, token, mode, permits, of, timestamp }) => ({ owner: unescapeText(owner_id), value: unescapeText(value ?? ""), token, mode, permits: permits ?? 0, of: of ?? 0, since: new Date(timestamp) });
 var Client = class {
@@ -1281,13 +1278,26 @@ var Client = class {
   /** @type {api.Client["lock"]} */
   async lock(names, options = {}) {
     const request = toRequest(names, options);
-    const claims = request.locks;
     checkUnicode("the owner", this.#owner);
-    const shown = claims.map(({ name }) => JSON.stringify(unescapeText(name))).join(", ");
-    const own = (guards.getStore() ?? []).flatMap((lock2) => this.#holds.get(lock2) ?? []);
-    if (request.wait_ms === -1 && own.some((a) => claims.some((b) => surelyConflict(a, b)))) {
-      throw failure("deadlock", `this task already holds ${shown}; to wait in a task that outlives the hold, use detach()`);
+    const own = (guards.getStore() ?? []).flatMap((lock) => this.#holds.get(lock) ?? []);
+    const repeated = request.locks.filter((a) => own.some((b) => a.name === b.name && !(a.of && b.of)));
+    if (request.wait_ms !== -1 || repeated.length === 0) return this.#acquire(request, options);
+    try {
+      if (repeated.length === request.locks.length) return await this.#acquire({ ...request, wait_ms: 0 }, options);
+      const probe = await this.#acquire({ locks: repeated, wait_ms: 0 }, { signal: options.signal });
+      await probe.release().catch(() => {
+      });
+    } catch (error) {
+      if (error?.code === "unavailable" && !options.signal?.aborted) return this.lock(names, options);
+      if (error?.code !== "busy") throw error;
+      throw failure("deadlock", `this task already holds ${show(repeated)}; to wait in a task that outlives the hold, use detach()`);
     }
+    return this.#acquire(request, options);
+  }
+  /** @type {(request: ReturnType<typeof toRequest>, options: api.LockOptions) => Promise<api.Lock>} */
+  async #acquire(request, options) {
+    const claims = request.locks;
+    const shown = show(claims);
     const endWait = this.#startWait(shown, claims);
     const held = await hold(this.#cluster, { ...request, owner: this.#owner }, options.signal, {
       onJeopardy: options.onJeopardy,

@@ -18,11 +18,8 @@ const guards = new AsyncLocalStorage();
 /** @type {typeof api.detach} */
 export const detach = (work) => guards.run([], work);
 
-/** @type {(a: api.Claim, b: api.Claim) => boolean} */
-function surelyConflict(a, b) {
-  const modes = [a, b].map((claim) => claim.mode ?? (claim.of ? "permits" : "exclusive"));
-  return a.name === b.name && (modes.includes("exclusive") || modes.every((mode) => mode === "update"));
-}
+/** @type {(claims: api.Claim[]) => string} */
+const show = (claims) => claims.map(({name}) => JSON.stringify(unescapeText(name))).join(", ");
 
 /** @type {(record: any) => boolean} */
 const isHolding = ({state}) => state === "held" || state === "revoked";
@@ -68,13 +65,29 @@ export class Client {
   /** @type {api.Client["lock"]} */
   async lock(names, options = {}) {
     const request = toRequest(names, options);
-    const claims = request.locks;
     checkUnicode("the owner", this.#owner);
-    const shown = claims.map(({name}) => JSON.stringify(unescapeText(name))).join(", ");
     const own = (guards.getStore() ?? []).flatMap((lock) => this.#holds.get(lock) ?? []);
-    if (request.wait_ms === -1 && own.some((a) => claims.some((b) => surelyConflict(a, b)))) {
-      throw failure("deadlock", `this task already holds ${shown}; to wait in a task that outlives the hold, use detach()`);
+    // More permits of a semaphore can come from its other holders.
+    const repeated = request.locks.filter((a) => own.some((b) => a.name === b.name && !(a.of && b.of)));
+    if (request.wait_ms !== -1 || repeated.length === 0) return this.#acquire(request, options);
+
+    // These names are only tried. Even a second reader could otherwise queue behind a writer that waits for this task.
+    try {
+      if (repeated.length === request.locks.length) return await this.#acquire({...request, wait_ms: 0}, options);
+      const probe = await this.#acquire({locks: repeated, wait_ms: 0}, {signal: options.signal});
+      await probe.release().catch(() => {});
+    } catch (/** @type {any} */ error) {
+      if (error?.code === "unavailable" && !options.signal?.aborted) return this.lock(names, options); // The wait has no limit.
+      if (error?.code !== "busy") throw error;
+      throw failure("deadlock", `this task already holds ${show(repeated)}; to wait in a task that outlives the hold, use detach()`);
     }
+    return this.#acquire(request, options);
+  }
+
+  /** @type {(request: ReturnType<typeof toRequest>, options: api.LockOptions) => Promise<api.Lock>} */
+  async #acquire(request, options) {
+    const claims = request.locks;
+    const shown = show(claims);
     const endWait = this.#startWait(shown, claims);
     const held = await hold(this.#cluster, {...request, owner: this.#owner}, options.signal, {
       onJeopardy: options.onJeopardy,

@@ -118,6 +118,33 @@ class Package(SharedClusterTest):
               assert(!message.includes("{{") && message.split(address).length <= 2, message);
             }}""")
 
+    def test_a_nested_reader_does_not_queue_behind_a_writer(self) -> None:
+        self.run_program("""
+            const {detach} = await import("lockd-client"), shared = {mode: "shared"};
+            let writer;
+            await client.withLock(name, async () => {
+              for (const names of [name, [name, `${name}/other`]]) await client.withLock(names, () => {}, shared);
+              writer = detach(() => client.withLock(name, () => {}));
+              while ((await client.get(name)).waiters === 0);
+              for (const names of [name, [name, `${name}/other`]]) {
+                await assert.rejects(client.withLock(names, assert.fail, shared), {code: "deadlock"});
+              }
+            }, shared);
+            await writer;""")
+
+    def test_a_nested_request_still_waits_for_other_names_and_for_permits(self) -> None:
+        self.run_program("""
+            const parent = {name, mode: "intent-exclusive"}, child = {name: `${name}/child`}, permit = {name, of: 2};
+            for (const [outer, inner, busy] of [[parent, [parent, child], child], [permit, permit, permit]]) {
+              const rival = await client.lock(busy);
+              await client.withLock(outer, async () => {
+                const nested = client.withLock(inner, () => {});
+                while ((await client.get(busy.name)).waiters === 0);
+                await rival.release();
+                await nested;
+              });
+            }""")
+
     def test_endpoints_are_compared_unless_they_are_dead_or_name_no_cluster(self):
         self.run_program(f"""
             const [own, other, dead] = {[f"http://{it}" for it in (self.cluster.apis[0], Cluster(self, 1).apis[0], free_address(self))]};
