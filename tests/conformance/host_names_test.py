@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Clients use absolute host names with TLS, and survive a failover while the name server is down. It needs root.
+"""Clients use unusual host names with TLS, and survive a failover while the name server is down. It needs root.
 
 usage: host_names_test.py NAME=COMMAND...    with the adapters of run.py
 """
@@ -38,25 +38,32 @@ class NamedCluster(Cluster):
         super().start(node, f"--client-advertise={self.names[node]}", *flags, programs=programs)
 
 
-class AbsoluteNode(Cluster):
-    """Its certificate has its name, without the final dot."""
+class NamedNode(Cluster):
+    """Its certificate has its names, without a final dot."""
 
     has_tls = True
 
     def prepare(self) -> None:
-        subprocess.run([nodes.BIN / "lockd", "certificates", self.folder, "--clients=admin", f"--hosts=node.{DOMAIN}"],
-                       check=True, capture_output=True)
+        subprocess.run([nodes.BIN / "lockd", "certificates", self.folder, "--clients=admin",
+                        f"--hosts=node.{DOMAIN},shop_lockd_1"], check=True, capture_output=True)
 
 
 class HostNamesTest(unittest.TestCase):
-    def lock_at_an_absolute_name(self, adapters: list[Adapter]) -> None:
+    def lock_at_unusual_names(self, adapters: list[Adapter]) -> None:
         api_ports.enable()
-        node = AbsoluteNode(self)
-        endpoints = [node.endpoints[0].replace("127.0.0.1", f"node.{DOMAIN}.")]
+        node = NamedNode(self)
+
+        def client_at(adapter: Adapter, host: str) -> Client:
+            return Client(adapter, Oracle(), [node.endpoints[0].replace("127.0.0.1", host)], TTL, CALL_TIMEOUT, node.identity("admin"), 0)
+
         for adapter in adapters:
             with self.subTest(adapter.name):
-                client = Client(adapter, Oracle(), endpoints, TTL, CALL_TIMEOUT, node.identity("admin"), 0)
-                client.acquire(Lock((client.id,)), wait=0).release()
+                for host in (f"node.{DOMAIN}.", "shop_lockd_1"):
+                    client = client_at(adapter, host)
+                    client.acquire(Lock((client.id,)), wait=0).release()
+                if not adapter.speaks_http:  # An HTTP client retries until its timeout.
+                    client = client_at(adapter, "shop_lockd_2")
+                    client.request(Lock((client.id,)), wait=0).expect_failed("unavailable")
 
     def fail_over(self, cluster: NamedCluster, adapters: list[Adapter], outage: contextlib.AbstractContextManager[None]) -> None:
         leader = cluster.leader()
@@ -83,7 +90,7 @@ class HostNamesTest(unittest.TestCase):
         for name, command in COMMANDS.items():
             adapters.append(Adapter(name, command))
             self.addCleanup(adapters[-1].stop)
-        self.lock_at_an_absolute_name(adapters)
+        self.lock_at_unusual_names(adapters)
         self.fail_over(cluster, adapters, cluster.resolver.stalled(STALL))
         self.fail_over(cluster, adapters, cluster.resolver.failing())
 

@@ -243,13 +243,16 @@ final class Connection {
     SSLSocket tls = (SSLSocket) context.getSocketFactory().createSocket(socket, host, endpoint.port(), true);
     SSLParameters parameters = tls.getSSLParameters();
     parameters.setProtocols(new String[] {"TLSv1.3"});
-    parameters.setEndpointIdentificationAlgorithm("HTTPS");
+    // The JDK refuses a name with an underscore, such as those of Docker Compose, even if the certificate has it.
+    boolean needsExactName = !endpoint.isIpAddress() && host.contains("_");
+    parameters.setEndpointIdentificationAlgorithm(needsExactName ? null : "HTTPS");
     tls.setSSLParameters(parameters);
     tls.startHandshake();
     // Without DNS names, Java would accept a matching common name, which is how a client's certificate names its owner.
     Collection<List<?>> names = ((X509Certificate) tls.getSession().getPeerCertificates()[0])
         .getSubjectAlternativeNames();
-    if (!endpoint.isIpAddress() && (names == null || names.stream().noneMatch(name -> name.get(0).equals(DNS_NAME)))) {
+    if (!endpoint.isIpAddress() && (names == null || names.stream().noneMatch(name -> name.get(0).equals(DNS_NAME)
+        && (!needsExactName || host.equalsIgnoreCase((String) name.get(1)))))) {
       throw new SSLPeerUnverifiedException("the node's certificate has no DNS name that matches " + endpoint.host());
     }
     return tls;
