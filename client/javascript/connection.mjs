@@ -1,6 +1,6 @@
 // Turns the options and the LOCKD_ variables into endpoints and credentials.
 import {X509Certificate, createPrivateKey} from "node:crypto";
-import {readFileSync, statSync} from "node:fs";
+import {closeSync, openSync, readSync, statSync} from "node:fs";
 import {Agent} from "node:https";
 import {resolve} from "node:path";
 import {createSecureContext} from "node:tls";
@@ -13,6 +13,7 @@ import {check} from "./request.mjs";
 /** @import {ClientOptions} from "./types.js" */
 /** @typedef {{contents: (Buffer | undefined)[], agent?: Agent, token?: string, refusals: Map<string, () => number>}} Version */
 
+const FILE_BYTES_MAX = 1 << 20;
 const RELOAD_MS = 1000;
 const REFUSAL_MS = 10_000; // how long a node gets the previous credentials after it has refused the new ones
 const IDLE_MS = 5000; // A node or proxy must not be the first to close an idle connection.
@@ -52,6 +53,21 @@ function withVariables(options, log) {
   all.endpoints = listed.filter((entry) => !ports.includes(entry))
     .map((entry) => entry.replace(/^([\w.-]+|\[.+\])(:7420)?$/, `${scheme}://$1:7423`));
   return all;
+}
+
+/** @type {(path: string) => Buffer} A pipe or a device has no size, and may never end. */
+function readFile(path) {
+  const file = openSync(path, "r");
+  try {
+    const buffer = Buffer.allocUnsafe(FILE_BYTES_MAX + 1);
+    for (let size = 0, count; size < buffer.length; size += count) {
+      count = readSync(file, buffer, size, buffer.length - size, null);
+      if (count === 0) return Buffer.from(buffer.subarray(0, size));
+    }
+    throw new Error(`${path} is larger than 1 MiB, so it is no certificate, key or access token; check the path`);
+  } finally {
+    closeSync(file);
+  }
 }
 
 /** @type {(bytes: Buffer) => string} */
@@ -170,7 +186,7 @@ class Credentials {
   /** @type {(known?: Version[]) => Version} */
   #load(known = []) {
     try {
-      const contents = this.#paths.map((path) => (path ? readFileSync(path) : undefined));
+      const contents = this.#paths.map((path) => (path ? readFile(path) : undefined));
       const same = known.find((version) => isDeepStrictEqual(version.contents, contents));
       if (same) return same;
       const [ca, cert, key] = contents.map((bytes) => bytes && new TextDecoder().decode(bytes));

@@ -947,6 +947,7 @@ function toRequest(names, options) {
 }
 
 // connection.mjs
+var FILE_BYTES_MAX = 1 << 20;
 var RELOAD_MS = 1e3;
 var REFUSAL_MS = 1e4;
 var IDLE_MS = 5e3;
@@ -975,6 +976,19 @@ function withVariables(options, log) {
   for (const port of ports) log(`skipping the entry ${port} of LOCKD_ENDPOINTS, which is a port without a host`);
   all.endpoints = listed.filter((entry) => !ports.includes(entry)).map((entry) => entry.replace(/^([\w.-]+|\[.+\])(:7420)?$/, `${scheme}://$1:7423`));
   return all;
+}
+function readFile(path) {
+  const file = (0, import_node_fs.openSync)(path, "r");
+  try {
+    const buffer = Buffer.allocUnsafe(FILE_BYTES_MAX + 1);
+    for (let size = 0, count; size < buffer.length; size += count) {
+      count = (0, import_node_fs.readSync)(file, buffer, size, buffer.length - size, null);
+      if (count === 0) return Buffer.from(buffer.subarray(0, size));
+    }
+    throw new Error(`${path} is larger than 1 MiB, so it is no certificate, key or access token; check the path`);
+  } finally {
+    (0, import_node_fs.closeSync)(file);
+  }
 }
 function parseToken(bytes) {
   const text2 = bytes.toString("latin1");
@@ -1069,7 +1083,7 @@ var Credentials = class {
   /** @type {(known?: Version[]) => Version} */
   #load(known = []) {
     try {
-      const contents = this.#paths.map((path) => path ? (0, import_node_fs.readFileSync)(path) : void 0);
+      const contents = this.#paths.map((path) => path ? readFile(path) : void 0);
       const same = known.find((version) => (0, import_node_util3.isDeepStrictEqual)(version.contents, contents));
       if (same) return same;
       const [ca, cert, key] = contents.map((bytes) => bytes && new TextDecoder().decode(bytes));

@@ -86,6 +86,8 @@ def generated_cases(folder: Path, other_ca: bytes, token: str) -> list[Case]:
         Case("a token of ideographs in UTF-16", with_token(codecs.BOM_UTF16_LE + token.encode()), "ASCII"),
         Case("an empty token file", with_token(b""), r"16( to |\.\.)256"),
         Case("a token that is too long", with_token(5 * token.encode()), r"16( to |\.\.)256"),
+        Case("a token file of over 1 MiB", with_token(line.encode() + b" " * 2**20), "1 MiB"),
+        Case("the same from a pipe", with_token(Pipe(line.encode() + b" " * 2**20)), "1 MiB"),
         Case("an unknown token", with_token(2 * PASSWORD.encode()), "unknown|not know|not list"),
         Case("a token in place of its path", with_token(token), "TOKEN_FILE.*must be a path"),
         Case("a key in base64 in place of its path", files | {"KEY": encoded_key}, "LOCKD_KEY.*must be a path"),

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from .callbacks import LOG
 from .core.link import LinkIdentity
 from .endpoints import Endpoint
-from .tls_files import File, TlsFiles, check_secret_path, read_files, remake_context, tls_context
+from .tls_files import File, TlsFiles, check_secret_path, read_file, read_files, remake_context, tls_context
 from .versions import Content, Version, Versions
 
 # ASCII text in UTF-8, UTF-16LE or UTF-16BE. In any other file, dropping bytes could leave a different token.
@@ -132,7 +132,7 @@ def _token_versions(file: File | None) -> Versions:
     def read() -> Content:
         return (_parse_token(path, *read_files(path)),)
 
-    return Versions("token file", str(path), (_parse_token(file, path.read_bytes()),), read if path.is_file() else None)
+    return Versions("token file", str(path), (_parse_token(file, read_file(path)),), read if path.is_file() else None)
 
 
 def _parse_token(file: File, data: bytes) -> bytes:

@@ -102,11 +102,19 @@ def read_files(*paths: Path) -> Content:
     """Returns the contents of regular files. Anything else raises OSError, because reading it could block."""
     contents = []
     for path in paths:
-        status = path.stat()
-        if not stat.S_ISREG(status.st_mode) or status.st_size > _FILE_BYTES_MAX:
-            raise OSError(f"{path} is not a regular file of at most 1 MiB")
-        contents.append(path.read_bytes())
+        if not stat.S_ISREG(path.stat().st_mode):
+            raise OSError(f"{path} is not a regular file")
+        contents.append(read_file(path))
     return tuple(contents)
+
+
+def read_file(path: Path) -> bytes:
+    """Returns the content of any file, even a pipe. Raises OSError if it is too large for a credential."""
+    with path.open("rb") as file:
+        content = file.read(_FILE_BYTES_MAX + 1)
+    if len(content) > _FILE_BYTES_MAX:
+        raise OSError(f"{path} is larger than 1 MiB, so it is no certificate, key or access token; check the path")
+    return content
 
 
 def remake_context(model: ssl.SSLContext, files: TlsFiles, authority: Content, identity: Content) -> ssl.SSLContext:

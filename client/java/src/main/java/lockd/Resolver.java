@@ -58,7 +58,8 @@ final class Resolver {
     try {
       known = List.of(InetAddress.getAllByName(endpoint.host()));
     } catch (UnknownHostException e) {
-      error = e.getMessage();
+      // If the JVM has cached the failure, its message is only the name.
+      error = "cannot resolve the host name " + e.getMessage();
     } finally {
       query.done.countDown();
     }

@@ -3,6 +3,8 @@ package lockd;
 import static java.util.stream.Collectors.joining;
 import static org.junit.Assert.assertEquals;
 import static org.junit.Assert.assertFalse;
+import static org.junit.Assert.assertThrows;
+import static org.junit.Assert.assertTrue;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -25,6 +27,15 @@ public class EndpointTest {
   public void aVariableWithoutEntriesCountsAsUnset() {
     assertEquals("[127.0.0.1:7420]", Endpoint.fromEnvironment(Map.of("LOCKD_ENDPOINTS", " , ")).toString());
     assertEquals("[a:7420]", Endpoint.fromEnvironment(Map.of("LOCKD_ENDPOINTS", "a,")).toString());
+  }
+
+  @Test
+  public void anUnknownHostIsExplainedEvenIfTheJvmHasCachedTheFailure() {
+    Resolver resolver = new Resolver(new Endpoint("a".repeat(64), 7420)); // No query can carry such a long label.
+    for (int attempt = 0; attempt < 2; attempt++) {
+      String message = assertThrows(IOException.class, resolver::resolve).getMessage();
+      assertTrue(message, message.contains("cannot resolve the host name"));
+    }
   }
 
   private static String parse(String list) {
