@@ -214,6 +214,8 @@ func parseCertificate(files [][]byte) (any, error) {
 	certificate, err := tls.X509KeyPair(withoutMark(files[0]), withoutMark(key))
 	if err != nil && bytes.Contains(key, []byte("ENCRYPTED")) {
 		err = errors.New("the key needs a passphrase; decrypt it, or set Config.TLS")
+	} else if err != nil && strings.Contains(err.Error(), "does not match") { // crypto/tls has no type for it.
+		err = fmt.Errorf("%w; the key's certificate must be the first in the file", err)
 	}
 	return &certificate, err
 }

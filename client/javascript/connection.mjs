@@ -120,7 +120,8 @@ function checkPem(ca, cert, key = "") {
   if (!cert) return;
   check(key.includes("PRIVATE KEY-----"), "there is no private key in the PEM format");
   check(!/BEGIN ENCRYPTED|4,ENCRYPTED/.test(key), "the key needs a passphrase; decrypt it with openssl pkey, or use the option tls");
-  check(new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)), "there is a mismatch between the key and the certificate");
+  check(new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)),
+    "there is a mismatch between the key and the certificate; the key's certificate must be the first in the file");
 }
 
 /** The content of the files. A new version that loads may still be wrong, so the last one that has worked is kept. */

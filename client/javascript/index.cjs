@@ -1025,7 +1025,10 @@ function checkPem(ca, cert, key = "") {
   if (!cert) return;
   check(key.includes("PRIVATE KEY-----"), "there is no private key in the PEM format");
   check(!/BEGIN ENCRYPTED|4,ENCRYPTED/.test(key), "the key needs a passphrase; decrypt it with openssl pkey, or use the option tls");
-  check(new import_node_crypto3.X509Certificate(cert).checkPrivateKey((0, import_node_crypto3.createPrivateKey)(key)), "there is a mismatch between the key and the certificate");
+  check(
+    new import_node_crypto3.X509Certificate(cert).checkPrivateKey((0, import_node_crypto3.createPrivateKey)(key)),
+    "there is a mismatch between the key and the certificate; the key's certificate must be the first in the file"
+  );
 }
 var Credentials = class {
   #paths;

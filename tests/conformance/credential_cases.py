@@ -112,6 +112,7 @@ def own_ca_cases() -> list[Case]:
     expired_root = pki.Authority("root", key=ROOT.key, age=2 * pki.DAY, seconds=-pki.DAY)
     archive = pkcs12.serialize_key_and_certificates(b"billing", owner.key, owner.x509, None, serialization.NoEncryption())
     not_pem, mismatch = r"\bPEM\b(?! lib| routines)", "not belong|not match|mismatch"
+    order = "the key's certificate must be the first in the file"
 
     def in_one_file(content: bytes) -> dict[str, Any]:
         return files | {"CERTIFICATE": content, "KEY": content}
@@ -156,6 +157,8 @@ def own_ca_cases() -> list[Case]:
              "needs a passphrase"),
         Case("the key of another certificate", files | {"KEY": client().key_pem}, mismatch),
         Case("a key of another type", files | {"KEY": rsa_owner.key_pem}, mismatch),
+        Case("a chain that begins with the root", files | {"CERTIFICATE": ROOT.pem + owner.chain()}, order),
+        Case("the same with a key of another type", _files(rsa_owner) | {"CERTIFICATE": ROOT.pem + rsa_owner.chain()}, order),
         # The line protocol cannot carry white space.
         Case("a key in place of its path", files | {"KEY": "".join(owner.key_pem.decode().split())}, "must be a path"),
         Case("an expired certificate", _files(client(age=2 * pki.DAY, seconds=-pki.DAY)), "expired", in_handshake=True),

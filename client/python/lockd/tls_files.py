@@ -15,7 +15,8 @@ _SETTINGS = ("check_hostname", "verify_mode", "verify_flags", "options", "minimu
              "hostname_checks_common_name")
 _CAUSES: dict[str | None, str] = {  # by SSLError.reason
     "NO_CERTIFICATE_OR_CRL_FOUND": "the CA file has no certificate in PEM format",
-    **dict.fromkeys(("KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"), "the key does not belong to the certificate"),
+    **dict.fromkeys(("KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"),
+                    "the key does not belong to the certificate; the key's certificate must be the first in the file"),
     **dict.fromkeys((None, "PEM_LIB"), "a certificate or the key is missing from its file, damaged, or not in PEM format"),
 }
 

@@ -34,6 +34,8 @@ import javax.net.ssl.X509TrustManager;
 final class Pem {
   private static final String SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
   private static final String ANY_USAGE = "2.5.29.37.0";
+  private static final String MISMATCH =
+      "does not belong to the certificate; the key's certificate must be the first in the file";
 
   private Pem() {}
 
@@ -93,7 +95,7 @@ final class Pem {
     try {
       key = KeyFactory.getInstance(algorithm).generatePrivate(new PKCS8EncodedKeySpec(keys.get(0)));
     } catch (InvalidKeySpecException e) {
-      throw new GeneralSecurityException("the key is damaged, or does not belong to the certificate", e);
+      throw new GeneralSecurityException("the key is damaged, or " + MISMATCH, e);
     }
     if (algorithm.equals("RSASSA-PSS")) return key; // Its signatures need parameters, so only the handshake checks it.
     Signature signature = Signature.getInstance(
@@ -103,7 +105,7 @@ final class Pem {
     byte[] signed = signature.sign();
     signature.initVerify(owner);
     signature.update((byte) 0);
-    if (!signature.verify(signed)) throw new GeneralSecurityException("the key does not belong to the certificate");
+    if (!signature.verify(signed)) throw new GeneralSecurityException("the key " + MISMATCH);
     return key;
   }
 
