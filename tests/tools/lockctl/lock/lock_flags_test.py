@@ -292,7 +292,7 @@ class LockFlagsTest(LockctlTest):
                 self.assertNotIn(file.name, verified.stderr)
             words = shlex.split(unit["Service"]["ExecStart"])
             if words[0] == "/bin/sh":  # tests/once/year_test.py checks the key that the shell computes.
-                words = shlex.split(words[2])[1:]
+                words = shlex.split(words[2].replace("$$(date +%%F)", "2030-01-15"))[1:]
             (self.cluster.folder / "jobs.env").write_text(f"LOCKD_ENDPOINTS={self.cluster.endpoints[0]}")
             words[words.index("/etc/lockd/jobs.env")] = "jobs.env"
             service = self.start(*words[1:words.index("--")], *STEADY, *HOLD).expect("up\n")
