@@ -85,7 +85,7 @@ class BrokenAdaptersTest(unittest.TestCase):
     def test_a_library_must_support_everything(self) -> None:
         done = run_suite("library=adapters/lockctl.py")
         self.assertEqual(done.returncode, 1)
-        self.assertIn("library lacks one-process, ownership, recovery;", done.stderr)
+        self.assertIn("library lacks one-process, ownership, recovery, requeue;", done.stderr)
 
     def test_a_wrong_greeting_is_reported(self) -> None:
         done = run_suite("echo=echo ready teleport")

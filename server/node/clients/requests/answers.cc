@@ -180,6 +180,7 @@ void Answers::AnswerKeepAlives(const KeepAliveRefs& waiters, const state::Comman
     const state::Refusal refusal =
         sessions != nullptr ? sessions->sessions[waiter.place] : result.refusal;
     if (refusal != state::Refusal::kNone) {
+      if (refusal == state::Refusal::kSessionEnded) PushIfRevoked(waiter.request.session);
       Refuse(waiter.request, refusal, result.limit_kind);
       continue;
     }
@@ -446,14 +447,26 @@ void Answers::OnSessionEnded(const state::SessionEnded& ended) {
     Refuse(queued->second, state::Refusal::kSessionEnded);
     queued = queued_.erase(queued);
   }
+  if (PushEnd(ended)) links_.Unbind(ended.session);
+}
+
+void Answers::PushIfRevoked(SessionId session) {
+  const state::SessionTable& sessions = context_.database->sessions();
+  const state::SessionSlot slot = sessions.Find(session);
+  if (slot != state::kNoRecord && sessions[slot].end_reason == state::SessionEndReason::kRevoked) {
+    PushEnd({session, state::SessionEndReason::kRevoked});
+  }
+}
+
+bool Answers::PushEnd(const state::SessionEnded& ended) {
   const auto connection = links_.ConnectionOf(ended.session);
-  if (!connection) return;
+  if (!connection) return false;
   pb::SessionEnded push;
   FillStamp(context_, push.mutable_stamp());
   push.set_session_id(ended.session.value());
   push.set_reason(WireOf(ended.reason, links_.KnowsMarks(*connection)));
   links_.Push(*connection, Opcode::kSessionEnded, push);
-  links_.Unbind(ended.session);
+  return true;
 }
 
 void Answers::PushOutcome(ConnectionId connection, SessionId session, Sequence acquire,

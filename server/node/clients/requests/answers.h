@@ -117,6 +117,10 @@ class Answers {
   void OnEvent(const state::Event& event);
   void OnMarked(const state::HoldMarked& marked);
   void OnSessionEnded(const state::SessionEnded& ended);
+  // The error of a keep-alive does not say that an operator has ended the session, so this precedes it.
+  void PushIfRevoked(SessionId session);
+  // Returns false if the session has no connection.
+  bool PushEnd(const state::SessionEnded& ended);
   void PushOutcome(ConnectionId connection, SessionId session, Sequence acquire,
                    const state::AcquireResult& result,
                    const std::vector<state::CycleStep>& cycle = {});

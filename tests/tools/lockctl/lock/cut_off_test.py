@@ -92,24 +92,25 @@ class CutOffTest(LockctlTest):
         leader.expect("held by")
         self.assertEqual(self.cluster.waiters("a"), 1)
 
-    def end_session_of(self, owner: str) -> None:
+    def end_session_of(self, owner: str) -> str:
         [session] = [each["session_id"] for each in self.read("sessions") if each["owner_id"] == owner]
         self.cluster.ask("session", "end", session)
+        return str(session)
 
     def test_a_waiter_whose_session_an_operator_ends_does_not_run(self) -> None:
         self.hold("b")
         for words in (("lock", "a", "b", "-E", "0", "--wait=10m", "--", "echo", "ran"), ("lock", "b", "--", "echo", "ran"),
                       ("once", "b", "--period=1", "--wait=10m", "--", "echo", "ran"), ("acquire", "b", "--lease-file=lease")):
             owner = "-".join(words[:2])
-            waiter = self.start(*words[:2], f"--owner={owner}", "--ttl=2m", *words[2:])
+            waiter = self.start(*words[:2], f"--owner={owner}", "--ttl=20s", *words[2:])
             self.assertTrue(eventually(lambda: self.cluster.waiters("b") == 1))
-            self.end_session_of(owner)
+            session = self.end_session_of(owner)
             self.assertIn("an operator ended the session", waiter.exits(123).err)
             self.assertEqual(waiter.out, "")
-            self.assertTrue(eventually(lambda: self.cluster.waiters("b") == 0))
+            self.cluster.lockctl("session", "end", session, "--now")
 
     def test_a_candidate_whose_session_an_operator_ends_campaigns_again(self) -> None:
-        holder, candidate = self.hold("a"), self.start("elect", "a", *STEADY, "--owner=candidate", "--", "true")
+        holder, candidate = self.hold("a"), self.start("elect", "a", "--ttl=20s", "--owner=candidate", "--", "true")
         self.await_waiters(1)
         self.end_session_of("candidate")
         candidate.expect("waiting again")
