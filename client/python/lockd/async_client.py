@@ -3,45 +3,22 @@ import asyncio
 import contextlib
 import functools
 import inspect
-import types
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
-from typing import Any, ParamSpec, TypeVar, cast
+from typing import Any, ParamSpec, TypeVar
 
 from . import arguments, lazy
 from .arguments import Duration, Name, Names, Value
-from .async_lock import AsyncLock, current_caller, current_task, perform, wait_for_callbacks
+from .async_lock import AsyncLock, perform, wait_for_callbacks
 from .base import CURRENT_LOCK, BaseClient, BaseWatch
 from .core import reads
 from .driver import Close
 from .errors import LockdError, LockLost, OtherCluster, TimedOut, Unavailable
-from .holds import Owner
 from .once import Period
 from .records import Event, Holder, LockInfo
 from .rlock import AsyncRLock
 
 P = ParamSpec("P")
 T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., Coroutine[Any, Any, Any]])
-
-
-class _CoroutineMethod(functools.partial[Any]):
-    """Calls a plain method, but passes `inspect.iscoroutinefunction`, like any partial object of an `async def` function."""
-
-    def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
-        return self.args[0](*args, **kwargs)
-
-    def __get__(self, instance: object, owner: type | None = None) -> Any:
-        return self if instance is None else types.MethodType(self, instance)
-
-
-def _mark_coroutine_function(method: F) -> F:
-    """Is `inspect.markcoroutinefunction`, which Python 3.11 lacks."""
-    async def call(function: F, *args: Any) -> Any:
-        return await function(*args)
-
-    if hasattr(inspect, "markcoroutinefunction"):
-        return cast(F, inspect.markcoroutinefunction(method))
-    return cast(F, functools.update_wrapper(_CoroutineMethod(call, method), method))
 
 
 class AsyncClient(BaseClient):
@@ -155,27 +132,22 @@ class AsyncClient(BaseClient):
     async def list(self, prefix: Name = "") -> list[LockInfo]:
         return await self._read(reads.list_locks(arguments.name_bytes(prefix, "prefix", 0)))
 
-    @_mark_coroutine_function
-    def close(self) -> Coroutine[Any, Any, None]:
-        """Releases all locks and cancels all requests.
+    async def close(self) -> None:
+        """Cancels all requests and ends the session. Release your locks first, because `close` releases none.
 
-        A lock that is in an `async with` block, belongs to another running task or was handed on counts as lost at once.
-        It expires when all such locks have been released, or after the TTL.
+        A lock that is still held counts as lost at once, and is no longer renewed. It passes on as expired when the
+        program has released all such locks, or after the TTL.
         """
-        return self._close(current_caller())  # asyncio.gather runs the coroutine in another task than the caller's.
-
-    aclose = close  # for contextlib.aclosing
-
-    async def _close(self, caller: Owner) -> None:
         self._is_closed = True
         if not self._driver.is_inherited():
-            close = Close(caller, current_task())
             try:
-                await wait_for_callbacks(self._driver, close.callers)
+                await wait_for_callbacks(self._driver)
             except BaseException:  # A cancelled close() still closes.
-                self._driver.submit(close)
+                self._driver.submit(Close())
                 raise
-            await perform(self._driver, close)
+            await perform(self._driver, Close())
+
+    aclose = close  # for contextlib.aclosing
 
     async def __aenter__(self) -> "AsyncClient":
         return self

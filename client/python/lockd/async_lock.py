@@ -3,7 +3,7 @@ import asyncio
 import inspect
 import threading
 import weakref
-from collections.abc import Callable, Coroutine, Generator, Iterable
+from collections.abc import Callable, Coroutine, Generator
 from types import TracebackType
 from typing import Any, NoReturn
 
@@ -13,7 +13,7 @@ from .base import BaseLock
 from .core.operations import Operation, Release, SetValue
 from .driver import Driver, Flush
 from .errors import LockLost
-from .holds import Block, Callback, Hold, Owner, nobody
+from .holds import Block, Callback, Hold, Owner
 
 _CALLBACK_TASKS: dict["asyncio.Future[Any]", Driver] = {}  # An event loop keeps only weak references to its tasks.
 
@@ -24,14 +24,6 @@ def current_task() -> Owner:
     except RuntimeError:  # No event loop runs in this thread.
         task = None
     return weakref.ref(task or threading.current_thread())
-
-
-def current_caller() -> Owner:
-    """Like `current_task`, but a callback of the event loop does not stand for the thread that runs the loop."""
-    try:
-        return current_task() if asyncio.current_task() else nobody
-    except RuntimeError:
-        return current_task()
 
 
 def _has_ended(owner: Owner) -> bool:
@@ -58,12 +50,12 @@ async def perform(driver: Driver, operation: Operation) -> None:
     await future
 
 
-async def wait_for_callbacks(driver: Driver, callers: Iterable[Owner]) -> None:
+async def wait_for_callbacks(driver: Driver) -> None:
     """Waits up to `callbacks.WAIT_MAX` for the `on_lost` callbacks of the locks that `driver` has lost so far.
 
-    If one of `callers` is itself such a callback, it returns at once.
+    If the caller is itself a callback, or a task that a callback has started, it returns at once.
     """
-    if any(caller() in _CALLBACK_TASKS for caller in callers):
+    if callbacks.IS_CALLBACK.get():
         return
     deadline = clock.now() + callbacks.WAIT_MAX
     await perform(driver, Flush())
@@ -156,6 +148,7 @@ class AsyncLock(BaseLock):
         loop, driver = asyncio.get_running_loop(), self._client._driver
 
         def run() -> None:
+            callbacks.IS_CALLBACK.set(True)  # The loop calls `run` in a context of its own.
             if inspect.isawaitable(result := callback()):
                 task = asyncio.ensure_future(result)
                 _CALLBACK_TASKS[task] = driver

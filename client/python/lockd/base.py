@@ -194,7 +194,8 @@ class BaseLock:
     def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
         hold = None if is_finalizing() else getattr(self, "_latest", None)
         if hold and not hold.is_release_started and self._remaining(hold):
-            message = f"lock '{self._spec.shown}' was dropped without release(); it stays held until its client is closed"
+            message = (f"lock '{self._spec.shown}' was dropped without release(); it stays held until the program exits, "
+                       "or until it expires after close()")
             self._driver.submit(Warn(f"{message}. As a decorator and under time limits, use @client.locked(); with "
                                      "`await`, use AsyncClient"))
             warnings.warn(message, ResourceWarning, stacklevel=2)

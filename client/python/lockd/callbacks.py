@@ -16,7 +16,7 @@ POLL_INTERVAL = 0.005
 _NAMES_LOGGED_MAX = 10
 
 _RUNNING: dict[Callback, object] = {}  # the jobs that have not returned, each with its driver
-_IS_CALLBACK = contextvars.ContextVar("lockd.is_callback", default=False)
+IS_CALLBACK = contextvars.ContextVar("lockd.is_callback", default=False)
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_RUNNING.clear)
 
@@ -52,7 +52,7 @@ def take_all(callbacks: list[Callback]) -> list[Callback]:
 def _start(jobs: list[Callback], driver: object) -> None:
     """Runs each job in a thread of its own."""
     def run(job: Callback) -> None:
-        _IS_CALLBACK.set(True)
+        IS_CALLBACK.set(True)
         try:
             job()
         finally:
@@ -110,5 +110,5 @@ def join(driver: object | None, deadline: float) -> None:
 
     If the caller is itself a callback, it returns at once, because it would wait for itself.
     """
-    while are_running(driver) and not _IS_CALLBACK.get() and clock.now() < deadline:
+    while are_running(driver) and not IS_CALLBACK.get() and clock.now() < deadline:
         time.sleep(POLL_INTERVAL)

@@ -175,19 +175,20 @@ class Client(BaseClient):
         return self._read(reads.list_locks(arguments.name_bytes(prefix, "prefix", 0)))
 
     def close(self) -> None:
-        """Releases all locks and cancels all requests.
+        """Cancels all requests and ends the session. Release your locks first, because `close` releases none.
 
-        It first waits up to 10 seconds for running `on_lost` callbacks, and then up to 5 seconds for the cluster to
-        confirm the releases. A lock that is in a `with` block, belongs to another running thread or was handed on
-        counts as lost at once. It expires when all such locks have been released, or after the TTL. For the block of a
-        daemon thread, `close` waits up to 10 seconds.
+        A lock that is still held counts as lost at once, and is no longer renewed. It passes on as expired when the
+        program has released all such locks, or after the TTL.
+
+        `close` waits up to 10 seconds for running `on_lost` callbacks, up to 5 seconds for the cluster to confirm earlier
+        releases, and up to 10 seconds for the `with` blocks of daemon threads.
         """
         self._is_closed = True
         if not self._is_finalizing() and not self._driver.is_inherited():
             try:
                 self._driver.wait_for_callbacks()
             finally:
-                self._driver.close(current_thread())
+                self._driver.close()
 
     def __enter__(self) -> "Client":
         return self

@@ -14,7 +14,7 @@ from . import callbacks, clock, exits
 from .core.machine import Machine
 from .core.operations import NEVER, Acquire, Call, Config, Drain, Failure, Operation, Release
 from .errors import Deadlock, TimedOut, Unavailable
-from .holds import Callback, Hold, Owner, nobody
+from .holds import Callback, Hold, nobody
 from .identity import Identity
 from .network import Network
 
@@ -25,19 +25,16 @@ _FIRST_SLEEP = 0.02
 _BATCH_WAIT = 0.001
 _SLEEP_MAX = 1.0  # Waits are short, because their timeouts do not count while the machine sleeps.
 _CLOSED = Failure(Unavailable, "the client was closed")
+_CLOSED_WHILE_HELD = "its client was closed; release every lock before you close its client"
 _EXITING = Failure(SystemExit, "the interpreter is exiting")  # ends a daemon thread without a traceback
 
 
 class Close(Drain):
-    """Releases all locks and ends the driver.
+    """Cancels all requests, and ends the driver once it has no locks.
 
-    The lock of a running block is only marked as lost. That includes the caller's own, because it may be a signal handler.
-    So is a lock that another thread or task may use. When the last of these is released, the driver gives the session back
-    as lost, and ends.
+    Code may still run under a lock that the program has not released, so that lock is only marked as lost, and no longer
+    renewed. When the last of them is released, the driver gives the session back as lost.
     """
-
-    def __init__(self, *callers: Owner) -> None:
-        self.callers = callers  # With asyncio, one task can make the call, and another await it.
 
 
 class _Exit(Drain):
@@ -164,15 +161,15 @@ class Driver:
             self.wait(Flush())
             callbacks.join(self, clock.now() + callbacks.WAIT_MAX)
 
-    def close(self, caller: Owner) -> None:
+    def close(self) -> None:
         """Performs a Close. Then waits up to `callbacks.WAIT_MAX` for the blocks of daemon threads, which an exit cuts off."""
         def is_awaited(hold: Hold) -> bool:
             block = hold.block
             user = block.owner() if block else None
-            return user is not caller() and getattr(user, "daemon", False)
+            return user is not threading.current_thread() and getattr(user, "daemon", False)
 
         awaited = set(filter(is_awaited, list(self._holds)))
-        self.wait(Close(caller))
+        self.wait(Close())
         deadline = clock.now() + callbacks.WAIT_MAX
         while self.can_wait() and not self._end and clock.now() < deadline and not awaited.isdisjoint(list(self._holds)):
             time.sleep(callbacks.POLL_INTERVAL)
@@ -264,26 +261,19 @@ class Driver:
     def _close(self, close: Close, now: float) -> None:
         self._is_closed = True
         self._fail_waiters(_CLOSED, now)
-        closed, in_use, running = [], set(), set(threading.enumerate())
+        lost, has_open_holds = [], False
         for hold in list(self._holds):
-            # A block that starts now either sees the loss, or is seen by the second read of `hold.block`. One that ends
-            # because of the loss is seen by the first.
-            block, is_open = hold.block, not hold.is_release_started
-            is_lost_now = is_open and not hold.loss
-            if is_lost_now:
-                hold.loss = "its client was closed"
-                closed.append(hold)
-            block = block or hold.block
-            if (is_open and block) or (is_lost_now and hold.may_be_used_beside(close.callers, running)):
-                if not block:  # Its release may never come.
-                    self._machine.stop_renewals(hold)
-                hold.lost_until_ms = hold.lost_until_ms or NEVER
-                in_use.add(hold)
-                self._wake_observers(hold)
-            else:
+            if hold.is_release_started:  # Its Release may reach the inbox only after the driver has ended.
                 self._machine.submit(Release(hold), now)
-        callbacks.log_losses([hold for hold in closed if hold in in_use], self)
-        if not in_use and not self._last_drain:
+                continue
+            has_open_holds = True
+            if not hold.loss:
+                hold.loss, hold.lost_until_ms = _CLOSED_WHILE_HELD, NEVER
+                self._machine.stop_renewals(hold)
+                self._wake_observers(hold)
+                lost.append(hold)
+        callbacks.log_losses(lost, self)
+        if not has_open_holds and not self._last_drain:
             self._last_drain = close
 
     def _exit(self, now: float) -> None:

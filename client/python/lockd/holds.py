@@ -64,15 +64,6 @@ class Hold(Acquire):
         block = self.block
         return (block.owner if block else self.owner) == owner
 
-    def may_be_used_beside(self, callers: Iterable[Owner], running: set[threading.Thread]) -> bool:
-        """Returns whether the hold was handed on, or belongs to another thread or task that still runs."""
-        owner = self.caller()
-        if owner is None or any(owner is caller() for caller in callers):
-            return self.caller is nobody
-        if hasattr(owner, "get_coro"):
-            return not owner.done()
-        return owner in running or not isinstance(owner, threading.Thread)  # The end of a green thread does not show.
-
     def is_blocked_by(self, holds: Iterable["Hold"]) -> bool:
         """Returns whether this request, which the cluster has reported as busy, needs one of `holds` to end."""
         spec, held = self.spec, [(dict(hold.spec.claims), hold.spec.permits) for hold in holds]

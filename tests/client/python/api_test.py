@@ -18,7 +18,7 @@ from unittest import mock
 import lockd
 from lockd.core.locks import Locks
 from lockd.identity import find_identity
-from nodes import TIMEOUT, eventually, shared_cluster
+from nodes import TIMEOUT, capture_log, eventually, shared_cluster
 
 
 class WithClients(unittest.TestCase):
@@ -262,30 +262,60 @@ class LossTest(WithClients):
         self.assertTrue(eventually(lambda: "client" not in [
             session["owner_id"] for session in json.loads(self.cluster.ask("sessions", "--json"))]))
 
-    def test_close_lets_a_handle_expire_that_another_thread_may_use(self) -> None:
-        for take in (lambda client: client.lock("a").hand_on(), lambda client: self.threads.submit(client.lock, "a").result()):
-            client = lockd.Client(self.cluster.endpoints, ttl=3)
-            lock = take(client)
-            client.close()
-            self.assertFalse(lock.held)
-            with self.rival.lock("a", wait=TIMEOUT) as successor:
-                self.assertEqual(successor.previous, "expired")
+    def assert_passes_on_only_after_its_release(self, lock: lockd.Lock) -> None:
+        self.assertEqual((lock.held, self.tokens()), (False, [lock.token]))
+        self.assertRaisesRegex(lockd.LockLost, "its client was closed", lock.release)
+        with self.rival.lock("a", wait=0) as successor:
+            self.assertEqual(successor.previous, "expired")
 
-    def test_close_releases_the_handle_of_a_thread_that_has_ended(self) -> None:
-        locks = []
-        (thread := threading.Thread(target=lambda: locks.append(self.client.lock("a")))).start()
-        thread.join()
+    def test_close_keeps_a_handle_of_the_closing_thread_and_warns(self) -> None:
+        log, lock = capture_log(self), self.client.lock("a")
+        for _ in range(2):
+            self.client.close()
+        self.assert_passes_on_only_after_its_release(lock)
+        self.assertTrue(eventually(lambda: "release every lock before you close its client" in str(log)))
+
+    def test_close_keeps_a_handle_under_which_another_thread_works(self) -> None:
+        lock = self.client.lock("a")
+        worker = self.threads.submit(lock.wait_until_lost, TIMEOUT)
         self.client.close()
-        with self.rival.lock("a", wait=TIMEOUT) as successor:
-            self.assertEqual(successor.previous, "released")
+        self.assertTrue(worker.result(TIMEOUT))
+        self.assert_passes_on_only_after_its_release(lock)
 
-    def test_after_a_close_a_long_block_does_not_keep_a_finished_one_locked(self) -> None:
-        client = lockd.Client(self.cluster.endpoints, ttl=3)
-        with self.assertRaises(lockd.LockLost), client.lock("long"):
-            with self.assertRaises(lockd.LockLost), client.lock("a"):
+    def test_close_keeps_the_handle_of_a_thread_that_has_ended(self) -> None:
+        with ThreadPoolExecutor(1) as acquirer:
+            lock = acquirer.submit(self.client.lock, "a").result(TIMEOUT)
+        self.client.close()
+        self.assert_passes_on_only_after_its_release(lock)
+
+    def test_close_does_not_confirm_a_revocation(self) -> None:
+        lock = self.client.lock("a")
+        self.cluster.ask("unlock", "a")
+        self.assertTrue(lock.wait_until_lost(TIMEOUT))
+        self.client.close()
+        self.assertRaises(lockd.TimedOut, self.rival.lock, "a", wait=0)
+        self.assertRaisesRegex(lockd.LockLost, "operator", lock.release)
+        with self.rival.lock("a", wait=0) as successor:
+            self.assertEqual(successor.previous, "revoked")
+
+    def test_after_a_close_the_locks_pass_on_when_the_last_is_released(self) -> None:
+        first, last = self.client.lock("b"), self.client.lock("a")
+        self.client.close()
+        self.assertRaises(lockd.LockLost, first.release)
+        self.assertEqual(self.tokens("b"), [first.token])
+        self.assert_passes_on_only_after_its_release(last)
+        self.assertEqual(self.tokens("b"), [])
+
+    def test_after_a_close_a_lock_that_is_not_released_expires(self) -> None:
+        for is_in_block in False, True:
+            with self.subTest(is_in_block=is_in_block), contextlib.suppress(lockd.LockLost), contextlib.ExitStack() as stack:
+                client = lockd.Client(self.cluster.endpoints, ttl=3)
+                lock = client.lock("a")
+                if is_in_block:
+                    stack.enter_context(lock)
                 client.close()
-            with self.rival.lock("a", wait=TIMEOUT) as successor:
-                self.assertEqual(successor.previous, "expired")
+                with self.rival.lock("a", wait=TIMEOUT) as successor:
+                    self.assertEqual(successor.previous, "expired")
 
 
 class SelfDeadlockTest(WithClients):

@@ -2,7 +2,6 @@
 import asyncio
 import contextlib
 import functools
-import inspect
 import itertools
 import time
 import unittest
@@ -264,54 +263,26 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
                 self.assertEqual((lock.held, await self.tokens()), (False, [lock.token]))
         self.assertEqual(await self.tokens(), [])
 
-    async def test_close_releases_the_handles_of_its_caller_also_in_a_helper_task(self) -> None:
-        for run in (lambda call: call, asyncio.gather, asyncio.shield, functools.partial(asyncio.wait_for, timeout=TIMEOUT)):
-            for method in "close", "aclose":
-                client = lockd.AsyncClient(self.cluster.endpoints, ttl=TIMEOUT)
-                lock = await client.lock("a", wait=0)
-                await run(getattr(client, method)())
-                self.assertEqual((lock.held, await self.tokens()), (False, []))
-
-    async def test_close_releases_the_handles_of_the_task_that_awaits_it(self) -> None:
-        async def work(cleanup) -> lockd.AsyncLock:
-            lock = await self.rival.lock("a")
-            await cleanup
-            return lock
-
-        lock = await asyncio.create_task(work(self.rival.close()))
-        self.assertEqual((lock.held, await self.tokens()), (False, []))
-
-    async def test_close_keeps_the_handle_of_another_running_task(self) -> None:
-        async def shut_down() -> None:
-            await asyncio.gather(self.rival.close())
-
-        lock = await self.rival.lock("a")
-        await asyncio.create_task(shut_down())
+    async def assert_passes_on_only_after_its_release(self, lock: lockd.AsyncLock) -> None:
         self.assertEqual((lock.held, await self.tokens()), (False, [lock.token]))
-        with self.assertRaisesRegex(lockd.LockLost, "closed"):
+        with self.assertRaisesRegex(lockd.LockLost, "its client was closed"):
             await lock.release()
+        async with self.client.lock("a", wait=0) as successor:
+            self.assertEqual(successor.previous, "expired")
 
-    async def test_close_releases_the_handles_of_a_thread_that_runs_the_loop_for_each_call(self) -> None:
-        def work() -> lockd.AsyncLock:
-            lock = asyncio.run(self.rival.lock("a").acquire())
-            asyncio.run(self.rival.close())
-            return lock
+    async def test_close_keeps_a_handle_of_the_closing_task(self) -> None:
+        for close in lockd.AsyncClient.close, lockd.AsyncClient.aclose:
+            client = lockd.AsyncClient(self.cluster.endpoints, ttl=TIMEOUT)
+            lock = await client.lock("a")
+            await close(client)
+            await self.assert_passes_on_only_after_its_release(lock)
 
-        lock = await asyncio.to_thread(work)
-        self.assertEqual((lock.held, await self.tokens()), (False, []))
-
-    async def test_a_close_from_a_callback_of_the_loop_keeps_the_handle_of_its_thread(self) -> None:
-        def work() -> lockd.AsyncLock:
-            with asyncio.Runner() as runner:
-                lock, loop, closed = runner.run(self.rival.lock("a").acquire()), runner.get_loop(), asyncio.Event()
-                loop.call_soon(lambda: loop.create_task(self.rival.close()).add_done_callback(lambda _: closed.set()))
-                runner.run(closed.wait())
-                return lock
-
-        lock = await asyncio.to_thread(work)
-        self.assertEqual((lock.held, await self.tokens()), (False, [lock.token]))
-        with self.assertRaisesRegex(lockd.LockLost, "closed"):
-            await lock.release()
+    async def test_close_keeps_a_handle_under_which_another_task_works(self) -> None:
+        [lock] = await asyncio.gather(self.rival.lock("a"))  # The task that acquires it ends at once.
+        worker = asyncio.create_task(lock.wait_until_lost(TIMEOUT))
+        await self.rival.close()
+        self.assertTrue(await worker)
+        await self.assert_passes_on_only_after_its_release(lock)
 
     async def test_a_callback_that_closes_does_not_wait_for_itself(self) -> None:
         self.enterContext(mock.patch.object(callbacks, "WAIT_MAX", 2 * TIMEOUT))
@@ -326,22 +297,6 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
     @staticmethod
     async def close_in_helper(client: lockd.AsyncClient) -> None:
         await asyncio.gather(client.close())
-
-    async def test_close_is_a_coroutine_function(self) -> None:
-        class Subclass(lockd.AsyncClient):
-            async def close(self) -> None:
-                await super().close()
-
-        for close in lockd.AsyncClient.close, self.client.close, self.client.aclose:
-            self.assertTrue(inspect.iscoroutinefunction(close))
-        self.assertEqual((self.client.close.__name__, inspect.signature(self.client.close).parameters), ("close", {}))
-        await Subclass(self.cluster.endpoints).close()
-        for double in mock.create_autospec(lockd.AsyncClient, instance=True), mock.Mock(lockd.AsyncClient):
-            await double.close()
-            double.close.assert_awaited_once_with()
-        with mock.patch.object(lockd.AsyncClient, "close") as close:
-            await self.client.close()
-        close.assert_awaited_once_with()
 
     async def test_a_task_cannot_wait_for_itself_but_can_reenter(self) -> None:
         async with self.client.rlock("a") as outer:

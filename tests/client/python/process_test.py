@@ -266,6 +266,17 @@ class ProcessTest(unittest.TestCase):
         with self.client.lock("signalled", wait=0) as lock:
             self.assertEqual(lock.previous, "expired")
 
+    def test_a_close_in_a_signal_handler_keeps_a_handle_of_the_interrupted_thread_until_the_exit(self) -> None:
+        self.run_script("""
+            import signal
+            signal.signal(signal.SIGTERM, lambda *_: client.close())
+            lock = client.lock("interrupted")
+            signal.raise_signal(signal.SIGTERM)
+            assert not lock.held and lockd.Client().get("interrupted").holders
+            """)
+        with self.client.lock("interrupted", wait=0) as lock:
+            self.assertEqual(lock.previous, "expired")
+
     def test_exit_waits_for_callbacks(self) -> None:
         for first_step in ("None", "client.close()"):
             output = self.run_script(f"""
@@ -303,24 +314,6 @@ class ProcessTest(unittest.TestCase):
                     client.lock("{library}")
                     """, before_import=patch)
                 self.assertEqual((output, self.client.get(library).status), ("in True " * 3, "free"))
-
-    @unittest.skipUnless(all(map(importlib.util.find_spec, ("eventlet", "gevent"))), "needs eventlet and gevent")
-    def test_close_keeps_the_handle_of_another_green_thread(self) -> None:
-        for library, patch in (("eventlet", "import eventlet; eventlet.monkey_patch()"),
-                               ("gevent", "import gevent.monkey; gevent.monkey.patch_all()")):
-            with self.subTest(library):
-                output = self.run_script(f"""
-                    is_held = threading.Event()
-                    def work():
-                        lock = client.lock("{library}/other")
-                        is_held.set()
-                        time.sleep(3600)
-                    own, worker = client.lock("{library}/own"), {library}.spawn(work)
-                    is_held.wait()
-                    client.close()
-                    """, before_import=patch)
-                statuses = [self.client.get(f"{library}/{name}").status for name in ("own", "other")]
-                self.assertEqual((output, statuses), ("", ["free", "held"]))
 
     @unittest.skipUnless(all(map(importlib.util.find_spec, ("eventlet", "gevent"))), "needs eventlet and gevent")
     def test_green_threads_with_a_host_name_and_tls(self) -> None:
