@@ -209,7 +209,7 @@ class LossTest(WithClients):
                 self.assertEqual((lock.held, other.held), (False, True))
             self.rival.lock("a", wait=0).release()
 
-    def test_close_waits_for_callbacks_before_it_releases(self) -> None:
+    def test_close_waits_for_callbacks_before_other_locks_are_lost(self) -> None:
         seen = []
         lock, other = self.client.lock("a"), self.client.lock("b")
         lock.on_lost(lambda: (time.sleep(0.3), seen.append(other.held)))
@@ -217,6 +217,8 @@ class LossTest(WithClients):
         self.assertTrue(lock.wait_until_lost(TIMEOUT))
         self.client.close()
         self.assertEqual(seen, [True])
+        for each in lock, other:
+            self.assertRaises(lockd.LockLost, each.release)
 
     def test_close_stops_waiting_for_a_callback_that_hangs(self) -> None:
         may_return = threading.Event()
@@ -227,6 +229,7 @@ class LossTest(WithClients):
         self.assertTrue(lock.wait_until_lost(TIMEOUT))
         with mock.patch("lockd.callbacks.WAIT_MAX", 0.05):
             self.threads.submit(self.client.close).result(TIMEOUT)
+        self.assertRaises(lockd.LockLost, lock.release)
         self.assertEqual(self.tokens(), [])
 
     def test_callbacks_that_close_the_client_do_not_wait_for_each_other(self) -> None:

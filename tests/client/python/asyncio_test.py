@@ -158,6 +158,8 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         self.assertTrue(await lock.wait_until_lost(TIMEOUT))
         await self.client.close()
         self.assertEqual(seen, ["cleaned up"])
+        with self.assertRaises(lockd.LockLost):
+            await lock.release()
 
     async def test_a_block_of_another_task_does_not_take_over_an_awaited_lock(self) -> None:
         lock = await self.client.lock("a", wait=0)
@@ -293,6 +295,8 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
             async with asyncio.timeout(TIMEOUT / 2):
                 with self.assertRaisesRegex(lockd.Unavailable, "closed"):
                     await client.lock("a")
+            with self.assertRaises(lockd.LockLost):
+                await lock.release()
 
     @staticmethod
     async def close_in_helper(client: lockd.AsyncClient) -> None:

@@ -92,7 +92,7 @@ class ClientTest(unittest.TestCase):
         client.close()
         self.assertFalse(told.acquire(blocking=False), "told twice")
 
-    def test_a_callback_may_release_other_locks_and_close_the_client(self) -> None:
+    def test_a_callback_may_release_locks_and_close_the_client(self) -> None:
         client = self.client(ttl=3)
         lost, other = client.lock("a"), client.lock("b")
         self.answer(KEEP_ALIVE, pb.KeepAliveReply(marks=pb.HoldMarks(revoked_acquire_ids=[1])))
@@ -100,6 +100,7 @@ class ClientTest(unittest.TestCase):
 
         def end_all() -> None:
             other.release()
+            self.assertRaises(lockd.LockLost, lost.release)
             client.close()
             told.set()
 

@@ -42,6 +42,7 @@ class CostsTest(unittest.TestCase):
             self.assertLessEqual(costs[1], costs[0] * 1.05)  # The number of the driver's loop iterations varies a little.
             self.assertEqual([each["holds"] for each in json.loads(self.cluster.ask("sessions", "--json"))], [9_999])
             self.assertEqual(len(await client.list("many/")), 9_999)
+            await asyncio.gather(*(lock.release() for lock in held))
 
     @staticmethod
     async def lines_per_cycle(client: lockd.AsyncClient) -> int:

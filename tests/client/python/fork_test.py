@@ -44,7 +44,7 @@ class ForkTest(unittest.TestCase):
             self.assertRaises(lockd.TimedOut, self.client.rlock("a", wait=0).__enter__)
             kept = self.client.lock("b")
             self.client.close()
-            self.assertFalse(kept.held)
+            self.assertRaises(lockd.LockLost, kept.release)
 
         with self.client.rlock("a") as lock:
             self.in_child(child)

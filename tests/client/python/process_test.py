@@ -163,6 +163,7 @@ class ProcessTest(unittest.TestCase):
                 gc.collect()
             self.assertTrue(eventually(lambda: f"'{method}' was dropped" in str(log)))
             self.assertEqual(self.client.get(method).status, "held")
+            self.cluster.ask("unlock", method, "--now")
 
     def test_a_dropped_lock_warns_and_stays_held_although_its_client_is_dropped(self) -> None:
         threads = set(threading.enumerate())

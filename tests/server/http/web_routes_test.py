@@ -10,7 +10,7 @@ import urllib.parse
 from pathlib import Path
 
 import lockd
-from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually, shared_cluster
+from nodes import BIN, TIMEOUT, Cluster, SecureCluster, TidyClient, eventually, shared_cluster
 
 
 def exchange(cluster, line, *headers):
@@ -111,7 +111,7 @@ class ProtocolTest(unittest.TestCase):
 
 class DataTest(unittest.TestCase):
     def client(self, cluster, owner="test"):
-        return self.enterContext(lockd.Client(cluster.endpoints, owner=owner, ttl=TIMEOUT, timeout=TIMEOUT))
+        return self.enterContext(TidyClient(cluster.endpoints, owner=owner, ttl=TIMEOUT, timeout=TIMEOUT))
 
     def pages(self, cluster, **parameters):
         entries, after = [], ""

@@ -169,7 +169,7 @@ class FailedLoginsTest(unittest.TestCase):
         cluster.set_policy()
         leader = cluster.leader()
         good = self.enterContext(lockd.Client(cluster.endpoints, ttl=5, tls=cluster.tls("billing-1")))
-        held = good.lock("billing/kept", wait=TIMEOUT)
+        held = self.enterContext(good.lock("billing/kept", wait=TIMEOUT))
         term, entries = cluster.metric(leader, "term"), cluster.metric(leader, "last_index")
 
         tls = cluster.tls("anonymous")

@@ -46,6 +46,16 @@ def capture_log(test: unittest.TestCase) -> list[str]:
     return messages
 
 
+class TidyClient(lockd.Client):
+    """A client for tests that leave locks held as part of their set-up. Its `close` releases them."""
+
+    def close(self) -> None:
+        for hold in list(self._driver._holds):
+            if not hold.block:  # `close` completes started releases. Unlike `release`, it waits little for a stopped cluster.
+                hold.is_given_up = hold.is_release_started = True
+        super().close()
+
+
 def free_address(test: unittest.TestCase) -> str:
     """Returns a port below the ephemeral range and that of the C++ tests. A UDP socket reserves its number."""
     while True:
@@ -240,8 +250,8 @@ class SecureCluster(Cluster):
 
     def client(self, who: str, node: int = 0) -> lockd.Client:
         """Returns a client that tries this node first."""
-        return self._test.enterContext(lockd.Client(self.endpoints[node:] + self.endpoints[:node], ttl=TIMEOUT,
-                                                    tls=self.tls(who), token_file=self.identity(who).get("LOCKD_TOKEN_FILE")))
+        return self._test.enterContext(TidyClient(self.endpoints[node:] + self.endpoints[:node], ttl=TIMEOUT,
+                                                  tls=self.tls(who), token_file=self.identity(who).get("LOCKD_TOKEN_FILE")))
 
     def set_policy(self, more: str = "") -> None:
         """Sets the example policy of the manual, with an access token for billing-cron."""

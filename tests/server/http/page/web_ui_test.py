@@ -12,7 +12,7 @@ import urllib.parse
 import lockd
 from browser import Browser, Proxy
 from lockctl_runs import STEADY, Run
-from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
+from nodes import BIN, TIMEOUT, Cluster, SecureCluster, TidyClient, eventually
 
 MARKUP = '<script>document.title="x"</script><img src=x onerror=alert(1)>'
 # Each name, and how the page shows it.
@@ -35,7 +35,7 @@ OWNER = unittest.TestCase()  # of everything that the tests share
 
 
 def client_of(test, cluster, owner):
-    return test.enterContext(lockd.Client(cluster.endpoints, owner=owner, ttl=10 * TIMEOUT, timeout=TIMEOUT))
+    return test.enterContext(TidyClient(cluster.endpoints, owner=owner, ttl=10 * TIMEOUT, timeout=TIMEOUT))
 
 
 def setUpModule():

@@ -10,9 +10,8 @@ import subprocess
 import unittest
 from pathlib import Path
 
-import lockd
 from forwarder import Forwarder
-from nodes import BIN, TIMEOUT, Cluster, SecureCluster, eventually
+from nodes import BIN, TIMEOUT, Cluster, SecureCluster, TidyClient, eventually
 
 NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, INODE_OFFSET = 4, 20, 1, 84
 PATIENT = ["--timeout=30s", "--ttl=60s", "--grace=40s"]
@@ -159,7 +158,7 @@ class RelayTest(unittest.TestCase):
         cluster = Cluster(self, 3)
         leader = cluster.leader()
         successor = (leader + 1) % 3
-        with lockd.Client(cluster.endpoints, ttl=TIMEOUT) as client:
+        with TidyClient(cluster.endpoints, ttl=TIMEOUT) as client:
             locks = [client.lock(f"{number:04}") for number in range(1500)]
             for lock in locks[:300]:
                 lock.release()

@@ -9,8 +9,7 @@ import shutil
 import subprocess
 import unittest
 
-import lockd
-from nodes import BIN, TIMEOUT, SecureCluster, eventually
+from nodes import BIN, TIMEOUT, SecureCluster, TidyClient, eventually
 
 CLONE_NEWNET = 0x40000000
 MUTE_GROUP = 4242  # Its processes accept connections, but cannot dial.
@@ -51,7 +50,7 @@ class Hosts(SecureCluster):
         for node in range(self.size):
             self.start(node, self.founders)
         self.leader()
-        self.holder = self._test.enterContext(lockd.Client(self.endpoints[:self.size], ttl=TIMEOUT, tls=self.tls("admin")))
+        self.holder = self._test.enterContext(TidyClient(self.endpoints[:self.size], ttl=TIMEOUT, tls=self.tls("admin")))
         for _ in range(2 if age == "old" else 0):
             self.write(50)
             for node in range(self.size):

@@ -80,7 +80,7 @@ class QuotaTest(unittest.TestCase):
         cluster = self.limited("sessions = 1")
         why = "billing-1 has reached its quota.sessions of 1"
         first, second = cluster.client("billing-1"), cluster.client("billing-1")
-        first.lock("billing/a")
+        held = first.lock("billing/a")
         with self.assertRaisesRegex(lockd.Unavailable, why):
             cluster.client("billing-1").lock("billing/b", wait=1)
         done = cluster.lockctl("lock", "--timeout=2s", "billing/b", "--", "true", who="billing-1")
@@ -89,6 +89,7 @@ class QuotaTest(unittest.TestCase):
             with self.assertLogs("lockd", "WARNING") as logs:
                 waiting = pool.submit(second.lock, "billing/b")
                 self.assertTrue(eventually(lambda: waiting.done() or any(why in line for line in logs.output)))
+            held.release()
             first.close()
             with waiting.result(TIMEOUT) as lock:
                 self.assertTrue(lock.token)
@@ -172,8 +173,7 @@ class QuotaTest(unittest.TestCase):
     def test_plain_clients_are_found_under_optional_tls(self) -> None:
         cluster = SecureCluster(self, 1, "--tls=optional")
         cluster.client("shop").lock("a")
-        with lockd.Client(cluster.endpoints, ttl=TIMEOUT) as plain:
-            plain.lock("b")
+        with lockd.Client(cluster.endpoints, ttl=TIMEOUT) as plain, plain.lock("b"):
             listed = json.loads(cluster.ask("sessions", "--json"))
             self.assertEqual([(each["principal"], each["tls"]) for each in listed], [("shop", True), ("anonymous", False)])
             self.assertEqual(cluster.metric(0, "plain_connections"), 1)
