@@ -74,7 +74,7 @@ class ProcessTest(unittest.TestCase):
         else:  # The module ssl of Python 3.15.1 never asks, even on a terminal.
             self.assertRegex(done.stderr, r"ValueError: cannot load the TLS files .*\(the key needs a passphrase\)")
 
-    def test_an_unconfirmed_resignation_is_logged_before_the_process_ends(self) -> None:
+    def test_an_unconfirmed_or_missing_resignation_is_logged_before_the_process_ends(self) -> None:
         cluster, leaders = Cluster(self, 1, "--segment-bytes=1MiB"), []
         start = ("import asyncio, lockd, logging, time\n"
                  "logging.getLogger('lockd').addFilter(lambda _: not time.sleep(0.1))\n"
@@ -82,7 +82,9 @@ class ProcessTest(unittest.TestCase):
         for script in ("c = lockd.Client(**settings); term = c.election('a').campaign(); input('leads\\n')",
                        "with lockd.Client(**settings) as c: term = c.election('b').campaign(); input('leads\\n')",
                        "async def main():\n"
-                       "  async with lockd.AsyncClient(**settings) as c: term = await c.election('c').campaign(); input('leads\\n')\n"
+                       "  async with lockd.AsyncClient(**settings) as c:\n"
+                       "    term = await c.election('c').campaign(); input('leads\\n')\n"
+                       "    resignation = asyncio.create_task(term.release()); await asyncio.sleep(0)\n"
                        "asyncio.run(main())"):
             leader = self.enterContext(subprocess.Popen([sys.executable, "-c", start + script], text=True, stdin=subprocess.PIPE,
                                                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
@@ -92,7 +94,9 @@ class ProcessTest(unittest.TestCase):
         cluster.nodes[0].wait()
         for leader in leaders:
             print(file=leader.stdin, flush=True)
-        self.assertEqual([leader.communicate(timeout=TIMEOUT)[0].count("is not confirmed") for leader in leaders], [1, 1, 1])
+        for leader, warning in zip(leaders, ("is not confirmed", "its client was closed", "is not confirmed")):
+            output = leader.communicate(timeout=TIMEOUT)[0]
+            self.assertEqual(output.count(warning), 1, output)
 
     def test_examples(self) -> None:
         folder = Path(__file__).resolve().parents[3] / "client/examples/python"
