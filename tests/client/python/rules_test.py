@@ -12,14 +12,14 @@ from unittest import mock
 
 import lockd
 from lockd.core.machine import Machine
-from nodes import TIMEOUT, capture_log, eventually, free_address, shared_cluster
+from nodes import TIMEOUT, TidyClient, capture_log, eventually, free_address, shared_cluster
 
 
 class RulesTest(unittest.TestCase):
     def setUp(self):
         self.cluster, self.log = shared_cluster(), capture_log(self)
         self.threads = self.enterContext(ThreadPoolExecutor())
-        self.client = self.enterContext(lockd.Client(self.cluster.endpoints, ttl=TIMEOUT))
+        self.client = self.enterContext(TidyClient(self.cluster.endpoints, ttl=TIMEOUT))
 
     def assert_logged(self, text):
         self.assertTrue(eventually(lambda: any(text in line for line in self.log)), self.log)
