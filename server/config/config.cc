@@ -163,7 +163,8 @@ absl::Status Complete(Config& config, const Typed& typed, const Knobs& knobs) {
     status = CompleteJoin(typed.join, knobs, config);
     if (!status.ok()) return status;
   } else if (config.peers_given) {
-    absl::StatusOr<std::vector<state::Member>> parsed = ParsePeers(typed.peers);
+    absl::StatusOr<std::vector<state::Member>> parsed =
+        ParsePeers(absl::StripSuffix(absl::StripAsciiWhitespace(typed.peers), ","));
     // A password can contain commas, so no entry is safe to quote.
     if (!parsed.ok() && typed.peers.find('@') != std::string::npos)
       return Invalid("--peers", "write ID=HOST:PORT,... without a user name or password");
@@ -180,7 +181,7 @@ absl::Status Complete(Config& config, const Typed& typed, const Knobs& knobs) {
 
 absl::StatusOr<std::vector<state::Member>> ParsePeers(absl::string_view text) {
   std::vector<state::Member> peers;
-  for (absl::string_view part : absl::StrSplit(text, ',', absl::SkipWhitespace())) {
+  for (absl::string_view part : absl::StrSplit(text, ',')) {
     part = absl::StripAsciiWhitespace(part);  // "1=a:1, 2=b:1"
     const std::pair<absl::string_view, absl::string_view> fields =
         absl::StrSplit(part, absl::MaxSplits('=', 1));
@@ -208,7 +209,7 @@ absl::StatusOr<std::vector<state::Member>> ParsePeers(absl::string_view text) {
           absl::StrCat("node ", peers[i].node_id, " is listed twice"));
     }
   }
-  if (peers.empty() || peers.size() > kPeersMax) {
+  if (peers.size() > kPeersMax) {
     return absl::InvalidArgumentError(
         absl::StrCat(peers.size(), " nodes; a new cluster has 1 to ", kPeersMax));
   }
