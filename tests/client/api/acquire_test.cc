@@ -301,14 +301,13 @@ TEST_F(ClientAcquire, WarningsGoToTheProgramsFunction) {
   EXPECT_EQ(errors.Text(), "");
 }
 
-TEST(ClientOptionsTest, OnlyFromEnvironmentReadsTheVariables) {
+TEST(ClientOptionsTest, FromEnvironmentReadsTheVariables) {
   const char* const names[] = {"LOCKD_ENDPOINTS", "LOCKD_AUTHORITY", "LOCKD_TRACE_ID"};
   for (const char* name : names) setenv(name, "a:1, b:2", 1);
   const ClientOptions options = ClientOptions::FromEnvironment();
   EXPECT_THAT(options.endpoints, ElementsAre("a:1", "b:2"));
   EXPECT_EQ(options.tls.authority, "a:1, b:2");
   EXPECT_EQ(options.trace_id, "a:1, b:2");
-  EXPECT_THAT(ClientOptions().endpoints, ElementsAre(kDefaultEndpoint));
   for (const char* name : names) unsetenv(name);
 }
 

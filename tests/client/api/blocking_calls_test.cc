@@ -330,18 +330,6 @@ TEST_F(BlockingCalls, ASessionOpensOnlyInTheRequestedCluster) {
   EXPECT_NE(status.message().find("another cluster"), absl::string_view::npos) << status;
 }
 
-TEST_F(BlockingCalls, ListingAPrefixNeedsTheRightToReadAllOfIt) {
-  const AcquireResult hidden = rival_.Acquire("billing/us/1");
-  const Policy policy{
-      .rules = {{.who = {"anonymous"}, .may = {Verb::kRead}, .names = {"billing/eu/"}},
-                {.who = {"anonymous"}, .may = {Verb::kPolicy}}}};
-  std::future<absl::Status> set = client_->async().SetPolicy(policy, {}, boost::asio::use_future);
-  ASSERT_EQ(Get(set, std::chrono::milliseconds(10)), absl::OkStatus());
-  EXPECT_TRUE(absl::IsPermissionDenied(client_->ListLocks("billing/").status()));
-  EXPECT_TRUE(client_->ListLocks("billing/eu/").value().empty());
-  EXPECT_TRUE(client_->ListLocks("").value().empty());
-}
-
 // ---- Handles without a client
 
 TEST_F(BlockingCalls, ALockOfADestroyedClientIsLostForEveryCall) {

@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/use_future.hpp>
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
@@ -112,6 +113,25 @@ TEST(SecureCluster, ServesWhoeverHasACertificateOfItsAuthority) {
 }
 
 // Runs the first commands of the document verbatim, except for the directory and the ports.
+TEST(SecureCluster, ListingAPrefixNeedsTheRightToReadAllOfIt) {
+  const Files files;
+  Cluster cluster(1, files.NodeFlags());
+  cluster.set_client_tls(files.Client());
+  cluster.StartAllAlike();
+  BlockingClient client(cluster.client_options());
+  const AcquireResult hidden = client.Acquire("billing/us/1", {.wait = kPatience});
+  ASSERT_TRUE(hidden.granted());
+  const Policy policy{
+      .rules = {{.who = {"billing"}, .may = {Verb::kRead}, .names = {"billing/eu/"}},
+                {.who = {"billing"}, .may = {Verb::kPolicy}}}};
+  const ReadOptions read{.timeout = kPatience};
+  ASSERT_EQ(client.async().SetPolicy(policy, read, boost::asio::use_future).get(),
+            absl::OkStatus());
+  EXPECT_TRUE(absl::IsPermissionDenied(client.ListLocks("billing/", read).status()));
+  EXPECT_TRUE(client.ListLocks("billing/eu/", read).value().empty());
+  EXPECT_TRUE(client.ListLocks("", read).value().empty());
+}
+
 TEST(SecureCluster, TheThreeCommandsOfTheDocumentMakeOne) {
   const TempDirectory directory;
   std::ifstream document("docs/operations/certificates.md");

@@ -100,7 +100,7 @@ class CutOffTest(LockctlTest):
     def test_a_waiter_whose_session_an_operator_ends_does_not_run(self) -> None:
         self.hold("b")
         for words in (("lock", "a", "b", "-E", "0", "--wait=10m", "--", "echo", "ran"), ("lock", "b", "--", "echo", "ran"),
-                      ("once", "b", "--period=1", "--wait=10m", "--", "echo", "ran"), ("acquire", "b", "--lease-file=lease")):
+                      ("once", "b", "--period=1", "--keep=1h", "--wait=10m", "--", "echo", "ran"), ("acquire", "b", "--lease-file=lease")):
             owner = "-".join(words[:2])
             waiter = self.start(*words[:2], f"--owner={owner}", "--ttl=20s", *words[2:])
             self.assertTrue(eventually(lambda: self.cluster.waiters("b") == 1))
