@@ -118,6 +118,11 @@ void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
   }
   SessionCore& core = *hold->session->core();
   if (was_lost) WarnOfLoss(*core.loop().warnings, *hold);  // The loop may not have seen it yet.
+  if (was_lost && done) {  // The release of a revoked hold only confirms the loss.
+    done = [report = std::move(done)](ReleaseStatus status) mutable {
+      report(status == ReleaseStatus::kReleased ? ReleaseStatus::kNotHeld : status);
+    };
+  }
   if (slot.is_connected())
     done = UntilCancelled(slot, core.loop(), ReleaseStatus::kUnavailable, std::move(done));
   core.Submit(SessionCore::ReleaseCall{

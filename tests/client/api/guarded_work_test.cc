@@ -29,10 +29,12 @@ class GuardedWork : public BlockingFixture {
   const PeriodOptions period_{.period = "today", .keep = 1h};
 };
 
-TEST_F(GuardedWork, ARevocationWaitsForRunWhileHeldButNotForTheExplicitHold) {
-  const AcquireResult result = client_->OpenSession()->Acquire("a");
+TEST_F(GuardedWork, ARevocationEndsRunWhileHeldAndWaitsForTheRelease) {
+  AcquireResult result = client_->OpenSession()->Acquire("a");
   EXPECT_FALSE(
       RunWhileHeld(result.lock, 1s, [&](const std::stop_token&) { return Revoke(result.lock); }));
+  EXPECT_FALSE(IsUnused("a"));
+  result.lock.Reset();
   EXPECT_TRUE(IsUnused("a"));
 }
 

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <boost/asio/use_future.hpp>
 #include <mutex>
 #include <system_error>
 #include <thread>
@@ -81,10 +82,12 @@ TEST_F(Cached, AfterItIsRevokedTheNextSectionHasAnotherHold) {
   CachedLock lock(session_, "a");
   lock.lock();
   node_.Mark(true);
-  node_.AwaitReleases(1);  // confirmed in the middle of the section
+  lock.distributed_lock().WaitForLoss(boost::asio::use_future).wait();
   EXPECT_FALSE(lock.held());
   EXPECT_EQ(lock.distributed_lock().ToStatus().message(), "unlocked by an operator");
+  EXPECT_EQ(node_.counts().releases, 0U);
   lock.unlock();
+  node_.AwaitReleases(1);
   const std::unique_lock guard(lock);
   EXPECT_TRUE(lock.held());
   EXPECT_EQ(lock.token(), FencingToken(2));
