@@ -102,9 +102,10 @@ BlockingClient::~BlockingClient() {
     client::NeverDestroy(on_exit_);
   }
   if (must_not_post) return;
-  const auto close = [shared = shared_](std::function<void()> done) {
-    boost::asio::post(shared->loop.strand,
-                      [shared, done = std::move(done)] { shared->CloseAll(done); });
+  const auto close = [shared = shared_, is_exit](std::function<void()> done) {
+    boost::asio::post(shared->loop.strand, [shared, is_exit, done = std::move(done)] {
+      shared->CloseAll(is_exit, done);
+    });
   };
   const auto abandon = [shared = shared_] {
     boost::asio::post(shared->loop.strand, [shared] { shared->AbandonAll(); });

@@ -163,7 +163,7 @@ void FinishHolds(const Session& session) {
   core->Submit(SessionCore::OtherCall{[](SessionCore& target) { target.OnHoldsFinished(); }});
 }
 
-void ClientShared::CloseAll(absl::AnyInvocable<void()> done) {
+void ClientShared::CloseAll(bool is_exit, absl::AnyInvocable<void()> done) {
   // Runs `done` when the last close lets go of it.
   struct Last {
     explicit Last(absl::AnyInvocable<void()> to_run) : run(std::move(to_run)) {}
@@ -178,7 +178,9 @@ void ClientShared::CloseAll(absl::AnyInvocable<void()> done) {
   const auto last = std::make_shared<Last>(std::move(done));
   for (const std::weak_ptr<SessionCore>& weak : sessions) {
     const std::shared_ptr<SessionCore> core = weak.lock();
-    if (core != nullptr) core->Close([last](const absl::Status&) {});
+    if (core == nullptr) continue;
+    if (is_exit) core->validity()->is_ended_by_program = true;
+    core->Close([last](const absl::Status&) {});
   }
 }
 

@@ -42,8 +42,8 @@ struct ClientShared {
         random(seed) {}
 
   // Ends all sessions that were opened here; `done` (on the loop) when all are closed or have given
-  // up. A session that has holds is left to expire.
-  void CloseAll(absl::AnyInvocable<void()> done);
+  // up. A session that has holds is left to expire, with a warning unless `is_exit`.
+  void CloseAll(bool is_exit, absl::AnyInvocable<void()> done);
   // After CloseAll, completes all remaining operations without waiting for the cluster.
   void AbandonAll();
 

@@ -307,10 +307,11 @@ TEST_F(BlockingCalls, TheLargestTimeoutsDoNotExpire) {
     const BlockingSession session = client.OpenSession({.operation_timeout = huge}).value();
     const BlockingWatch watch = client.Watch({.name = "a", .timeout = huge});
     EXPECT_TRUE(watch.Next(TimeToWait(std::chrono::hours::max())).ok());
-    const AcquireResult held = session.Acquire("a", {.wait = huge, .max_hold = huge});
+    AcquireResult held = session.Acquire("a", {.wait = huge, .max_hold = huge});
     EXPECT_TRUE(held.lock.held()) << held.ToStatus();
     EXPECT_TRUE(watch.Next(huge).ok());
     EXPECT_TRUE(absl::IsDeadlineExceeded(watch.Next(std::chrono::milliseconds::min()).status()));
+    held.lock.Reset();
     EXPECT_TRUE(session.Close().ok());
     const BootClock::time_point end = BootClock::now() + 1s;
     EXPECT_TRUE(cluster_.AdvanceUntil([&] { return BootClock::now() > end; }, huge));

@@ -168,11 +168,11 @@ TEST(Blocking, LocksAndSessionsMayOutliveTheClient) {
   }
   EXPECT_FALSE(lock.held());
   EXPECT_EQ(session.Acquire("b").status, AcquireStatus::kSessionLost);
-  // The client closed the session: the lock is free for others.
+  // Work may still run under the lock, so it is left to expire.
   BlockingClient next(At(node));
   absl::StatusOr<LockRecord> record = next.GetLock("a");
   ASSERT_TRUE(record.ok()) << record.status();
-  EXPECT_FALSE(record->held);
+  EXPECT_TRUE(record->held);
 }
 
 TEST(Blocking, ASnapshotSinkMayBlockAndThrow) {

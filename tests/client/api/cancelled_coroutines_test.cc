@@ -151,8 +151,10 @@ class InterruptedProgram {
     const AcquireResult result = co_await Step(session->Acquire("work/e", 1s, asio::use_awaitable));
     const auto ticket = co_await Step(session->WriteTicket(asio::use_awaitable));
     ticket_ = ticket.value();
-    const auto resumed = co_await Step(client_.ResumeSession(ticket_, asio::use_awaitable));
-    if (resumed.ok()) std::ignore = co_await Step(resumed->session.Close(asio::use_awaitable));
+    auto resumed = co_await Step(client_.ResumeSession(ticket_, asio::use_awaitable));
+    if (!resumed.ok()) co_return;
+    resumed->locks.clear();
+    std::ignore = co_await Step(resumed->session.Close(asio::use_awaitable));
   }
 
   asio::awaitable<void> Lead(const DistributedLock& lead) {

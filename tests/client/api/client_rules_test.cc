@@ -282,10 +282,10 @@ TEST_F(ClientRules, ALossIsLoggedOnceWithItsCause) {
   EXPECT_EQ(log_.Count("lost more locks"), 1u);
 }
 
-TEST_F(ClientRules, ACloseAndAQuietClientLogNothing) {
-  AcquireResult closed = client_->OpenSession()->Acquire("b");
+TEST_F(ClientRules, ACloseAfterTheReleaseAndAQuietClientLogNothing) {
+  AcquireResult released = client_->OpenSession()->Acquire("b");
+  released.lock.Reset();
   client_.reset();
-  closed.lock.Reset();
   ClientOptions options = cluster_.client_options();
   options.quiet = true;
   BlockingClient quiet(options);

@@ -74,7 +74,7 @@ asio::awaitable<void> LockAndUnlock(Client& client) {
   EXPECT_TRUE(closed.ok()) << closed;
   EXPECT_FALSE(third.lock.held());
   EXPECT_TRUE(third.lock.lost().stop_requested());
-  EXPECT_EQ(session->state(), SessionState::kClosed);
+  EXPECT_EQ(session->state(), SessionState::kLost);
 }
 
 TEST(Rim, LocksAndUnlocksInACoroutine) {

@@ -223,6 +223,8 @@ TEST_F(CApi, HandlesMayBeFreedInAnyOrder) {
   EXPECT_EQ(lockd_held(lock), 0);
   EXPECT_EQ(lockd_convert(lock, LOCKD_SHARED, LOCKD_TRY, nullptr), LOCKD_LOST);
   EXPECT_EQ(lockd_release(lock), LOCKD_LOST);
+  EXPECT_FALSE(IsUnused("b"));
+  cluster_.Advance(11s);
   EXPECT_TRUE(IsUnused("b"));
 }
 
