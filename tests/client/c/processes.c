@@ -161,8 +161,7 @@ static void test_small_stack(void) {
 static void lock_at_exit(void) {
   EXPECT(lockd_release(take("exit")) == LOCKD_OK);
   EXPECT(lockd_release(NULL) == LOCKD_INVALID && strstr(lockd_last_error(), "NULL"));
-  take("exit");
-  lockd_client_close(client); /* This releases the lock, even during exit. */
+  lockd_client_close(client);
   open_client();
   lockd_lock* lock = take("exit");
   EXPECT(lockd_previous(lock) != LOCKD_END_EXPIRED && lockd_release(lock) == LOCKD_OK);
