@@ -49,7 +49,7 @@ Validity ValidityOf(const X509* certificate) {
 }
 
 bool HasExpired(const X509* certificate) {
-  return X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0;
+  return ValidityOf(certificate).end <= std::time(nullptr);
 }
 
 Certificate Share(X509* certificate) {
@@ -111,7 +111,7 @@ Certificate TrustedIssuerOf(SSL_CTX* context, X509* certificate) {
   Certificate found;
   for (Certificate& each : all) {
     if (X509_check_issued(each.get(), certificate) != X509_V_OK) continue;
-    if (X509_cmp_current_time(X509_get0_notBefore(each.get())) > 0) continue;
+    if (ValidityOf(each.get()).begin > std::time(nullptr)) continue;
     if (found == nullptr || ValidityOf(each.get()).end > ValidityOf(found.get()).end) {
       found = std::move(each);
     }
