@@ -55,6 +55,11 @@ class LockSlot {
   // The caller must ensure that no thread calls Exchange while it uses the result.
   [[nodiscard]] const DistributedLock& get() const { return lock_; }
 
+  void CloseSession() const {
+    const MutexLock guard(&mutex_);
+    CloseSessionOf(lock_);
+  }
+
   // Stores `next` and returns the previous lock, which is released when the caller drops it.
   DistributedLock Exchange(DistributedLock next) {
     const MutexLock guard(&mutex_);
@@ -295,7 +300,7 @@ CachedLock::~CachedLock() {
   const bool is_inherited = hold_->slot().is_inherited();
   if (!is_inherited && !internal::IsRunningExit()) {
     if (!hold_->is_used_by_another_thread()) return;
-    internal::CloseSessionOf(hold_->slot().get());  // as in LockOwners::Retire
+    hold_->slot().CloseSession();  // as in LockOwners::Retire
   }
   client::NeverDestroy(hold_);  // another thread may be in a section, or was at the fork
   if (!is_inherited) hold_->EndIfIdle();
