@@ -43,9 +43,9 @@ void SessionCore::CompleteOpen(client::OpenDone& opened) {
     case client::OpenStatus::kOpened:
       // If no cluster was known at the start, a concurrent call may have selected another one. The
       // session then gets no owner, and is closed.
-      if (const ClusterId known = loop_.cluster->id(); fsm_.config().cluster_id.is_zero() &&
-                                                       !known.is_zero() &&
-                                                       known != validity_->cluster_id) {
+      if (const ClusterId known = loop_.cluster->IdForSession();
+          fsm_.config().cluster_id.is_zero() && !known.is_zero() &&
+          known != validity_->cluster_id) {
         done(absl::FailedPreconditionError(absl::StrCat(
             "the endpoints lead to cluster ", known, " and to cluster ", validity_->cluster_id,
             ", each of which would grant the same lock; give endpoints of one cluster only")));
