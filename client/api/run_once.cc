@@ -202,7 +202,6 @@ RunOnceResult RunOnceOrStop(BlockingClient& client, const std::string& name, mil
   const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(std::move(of_job), stop);
   if (!session.ok()) return Unavailable(session.status());
   RunOnceResult result = RunIn(*session, client, name, period, job, options.until_done, stop);
-  internal::FinishHolds(session->async());
   session->Close().IgnoreError();  // if this fails, the session expires after its TTL
   return result;
 }

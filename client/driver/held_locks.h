@@ -49,7 +49,6 @@ class HeldLocks {
   // Destroys the observers without calling them.
   void DropObservers() { std::exchange(observers_, {}); }
   [[nodiscard]] std::shared_ptr<HoldState> Find(client::OperationId hold);
-  [[nodiscard]] bool empty() const { return holds_.empty(); }
   // Returns true if the program has released every hold, including the lost ones.
   [[nodiscard]] bool are_all_dropped() const { return holds_.empty() && lost_.empty(); }
   template <typename Function>

@@ -197,10 +197,10 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   void CompleteRelease(const client::ReleaseDone& released);
   void CompleteClose(bool acknowledged);
   void WarnOfDroppedHolds();
-  // Called after each flush of a session that is over.
   // If the program still has holds, cancels the waits and drops the connection, so that the holds
   // last until the session expires or is given back. The program sees them as lost.
   void LeaveIfHolding();
+  // Called after each flush of a session that is over.
   void GiveBackIfDropped();
   [[nodiscard]] bool IsUnused() ABSL_LOCKS_EXCLUDED(inbox_mutex_);
   // Returns the time for the next call.

@@ -49,7 +49,8 @@ class CachedLock : public internal::TimedLockable<CachedLock> {
   template <typename Source, internal::StringView Name, typename... Options>
   CachedLock(Source&& source, const Name& name, Options... options)
       : CachedLock(std::forward<Source>(source), std::string(name), std::move(options)...) {}
-  // Releases the cached hold. Aborts the process if a section is in progress.
+  // Releases the cached hold, which a close of the client or session would only lose. Aborts the process
+  // inside the caller's own section. During any other section, the session is lost, as in ~Lockable.
   ~CachedLock();
   CachedLock(const CachedLock&) = delete;
   CachedLock& operator=(const CachedLock&) = delete;

@@ -49,7 +49,9 @@ class Lockable : public internal::TimedLockable<Lockable> {
   template <typename Source, internal::StringView Name, typename... Options>
   Lockable(Source&& source, const Name& name, Options... options)
       : Lockable(std::forward<Source>(source), std::string(name), std::move(options)...) {}
-  ~Lockable();  // releases the lock if it is held
+  // Releases the calling thread's hold. A hold of another thread, or one that was handed on, may still
+  // be in use, so it is lost instead, together with its session and that session's other locks.
+  ~Lockable();
   Lockable(const Lockable&) = delete;
   Lockable& operator=(const Lockable&) = delete;
 

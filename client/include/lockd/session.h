@@ -126,8 +126,8 @@ class Session {
   }
 
   // void(absl::Status). Ends the session. Release its locks first: any that remain are lost, and
-  // pass on when you have dropped them all, or after the TTL. The result is DeadlineExceeded if no
-  // reply arrived in time. After Cancelled, the close continues in the background.
+  // pass on when you have dropped them all, or after the TTL at the latest. The result is then still OK. It is
+  // DeadlineExceeded if no reply arrived in time. After Cancelled, the close continues in the background.
   template <typename CompletionToken>
   auto Close(CompletionToken&& token) const {
     return Initiate<absl::Status>(&internal::CloseSession, std::forward<CompletionToken>(token));
