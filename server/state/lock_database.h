@@ -86,6 +86,7 @@ class LockDatabase {
   // counts its held and reserved names. SessionHasEnded sees dead and ended sessions until they are
   // forgotten.
   [[nodiscard]] ClusterTime time() const { return tables_.time; }
+  [[nodiscard]] WallTime wall_time() const { return tables_.wall_time; }
   [[nodiscard]] LockView GetLock(absl::string_view name, size_t holds_max = kHoldsShownMax) const;
   // A page of the locks with this prefix that have holds or waiters, each with its oldest hold,
   // without values: at most `count_max`, from `cursor` (0: the start).

@@ -252,7 +252,7 @@ void Answers::AnswerAttach(const RequestRef& request, const state::SessionResult
       std::min(kOutcomesMax, static_cast<size_t>(first_pushed - result.outcomes.begin()));
   for (size_t i = 0; i < inside; ++i) {
     FillOutcome(result.session, result.outcomes[i].first, result.outcomes[i].second,
-                reply.add_outcomes());
+                context_.database->wall_time(), reply.add_outcomes());
   }
   links_.Reply(request, reply);
   context_.budget.Spend(kOutcomeInstructions * inside);
@@ -312,7 +312,8 @@ void Answers::Answer(const RequestRef& request, const state::CommandResult& resu
     pb::CancelReply reply;
     FillStamp(context_, reply.mutable_stamp());
     reply.set_result(WireOf(cancel->outcome));
-    FillOutcome(request.session, request.target, cancel->acquire, reply.mutable_outcome());
+    FillOutcome(request.session, request.target, cancel->acquire, context_.database->wall_time(),
+                reply.mutable_outcome());
     links_.Reply(request, reply);
   } else if (const auto* reconcile = std::get_if<state::ReconcileResult>(&result.value)) {
     pb::ReconcileReply reply;
@@ -385,7 +386,7 @@ void Answers::AnswerAcquire(const RequestRef& request, const state::AcquireResul
 
 void Answers::FillReply(const RequestRef& request, const state::AcquireResult& result,
                         const std::vector<state::CycleStep>& cycle, pb::AcquireReply* reply) const {
-  FillAcquireReply(result, reply);
+  FillAcquireReply(result, context_.database->wall_time(), reply);
   if (request.hides_queue) reply->clear_queue_position();
   ShowCycle(request.connection, cycle, reply->mutable_cycle());
   const bool is_limit = result.kind == state::AcquireOutcomeKind::kLimit;
@@ -474,7 +475,7 @@ void Answers::PushOutcome(ConnectionId connection, SessionId session, Sequence a
                           const std::vector<state::CycleStep>& cycle) {
   pb::AcquireOutcome& push = outcome_;
   FillStamp(context_, push.mutable_stamp());
-  FillOutcome(session, acquire, result, &push);
+  FillOutcome(session, acquire, result, context_.database->wall_time(), &push);
   ShowCycle(connection, cycle, push.mutable_cycle());
   const bool is_limit = result.kind == state::AcquireOutcomeKind::kLimit;
   if (is_limit) {

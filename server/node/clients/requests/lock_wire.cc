@@ -86,7 +86,7 @@ pb::LockEventKind WireOf(state::LockChangeKind kind) {
   return pb::LOCK_EVENT_KIND_UNSPECIFIED;
 }
 
-void FillGrant(const state::Grant& grant, pb::Grant* wire) {
+void FillGrant(const state::Grant& grant, WallTime now, pb::Grant* wire) {
   wire->set_token(grant.token.value());
   wire->set_mode(WireOf(grant.mode));
   wire->set_fence_floor(grant.fence_floor.value());
@@ -94,16 +94,17 @@ void FillGrant(const state::Grant& grant, pb::Grant* wire) {
   wire->set_hold_deadline_ms(grant.hold_deadline.value());
   wire->set_previous(WireOf(grant.previous));
   wire->set_is_wanted(grant.is_wanted);
+  wire->set_timestamp(now.value());
 }
 
 // Of a reply or an outcome, whatever it had before.
 template <typename Wire>
-void FillResult(const state::AcquireResult& result, Wire* wire) {
+void FillResult(const state::AcquireResult& result, WallTime now, Wire* wire) {
   wire->set_result(WireOf(result.kind));
   wire->clear_limit_name();
   if (result.limit != state::LimitKind::kNone) wire->set_limit_name(state::LimitName(result.limit));
   if (result.kind == state::AcquireOutcomeKind::kGranted) {
-    FillGrant(result.grant, wire->mutable_grant());
+    FillGrant(result.grant, now, wire->mutable_grant());
   } else {
     wire->clear_grant();
   }
@@ -326,16 +327,16 @@ const char* MessageOf(state::Refusal refusal) {
   return "";
 }
 
-void FillAcquireReply(const state::AcquireResult& result, pb::AcquireReply* reply) {
-  FillResult(result, reply);
+void FillAcquireReply(const state::AcquireResult& result, WallTime now, pb::AcquireReply* reply) {
+  FillResult(result, now, reply);
   reply->set_queue_position(result.waiters_before);
 }
 
 void FillOutcome(SessionId session, Sequence acquire, const state::AcquireResult& result,
-                 pb::AcquireOutcome* outcome) {
+                 WallTime now, pb::AcquireOutcome* outcome) {
   outcome->set_session_id(session.value());
   outcome->set_acquire_id(acquire.value());
-  FillResult(result, outcome);
+  FillResult(result, now, outcome);
 }
 
 void FillCycle(const std::vector<state::CycleStep>& cycle,

@@ -44,9 +44,9 @@ void ReadCommand(const pb::ReconcileRequest& request, ConnectionEpoch epoch,
 // -- results to replies --
 [[nodiscard]] pb::ErrorCode ErrorCodeOf(state::Refusal refusal);  // not kNone
 [[nodiscard]] const char* MessageOf(state::Refusal refusal);
-void FillAcquireReply(const state::AcquireResult& result, pb::AcquireReply* reply);
+void FillAcquireReply(const state::AcquireResult& result, WallTime now, pb::AcquireReply* reply);
 void FillOutcome(SessionId session, Sequence acquire, const state::AcquireResult& result,
-                 pb::AcquireOutcome* outcome);
+                 WallTime now, pb::AcquireOutcome* outcome);
 // The first steps, as many as a reply may have.
 void FillCycle(const std::vector<state::CycleStep>& cycle,
                google::protobuf::RepeatedPtrField<pb::CycleStep>* wire);
