@@ -98,10 +98,10 @@ class SparesTest(SparesTestCase):
         self.set_policy(more=f'[[quota]]\nwho = ["app"]\nconnections = {quota}\n')
         self.restart(node)  # A new quota does not affect open connections.
         self.wait_for(self.spares, [quota, sessions])
-        # The node has answered each session.
-        self.wait_for(lambda: hosts.metric(node, "tls_handshakes_total") >= sessions)
         self.wait_for(lambda: (self.spares(), len(crowd.ports(node))), ([quota, sessions], quota))
 
+        declined = RawConnection(self.dial(node), hosts.tls("app"), features=wire.FEATURE_SPARE | wire.FEATURE_POLL)
+        self.addCleanup(declined.close)
         for _ in range(quota):
             self.assert_serves(node, wire.WATCH, pb.WatchRequest(name=b"idle"))
         self.assertEqual([hosts.metric(each, "quota_refusals_total") for each in range(3)], [0, 0, 0])

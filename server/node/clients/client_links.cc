@@ -53,8 +53,9 @@ bool ClientLinks::OnFrame(ConnectionId id, const FrameView& frame,
   const FrameHeader& header = frame.header;
   const bool is_hello = header.opcode == Opcode::kHello;
   const auto make_spare = [&] {
-    connection.is_spare = (connection.features & kClientFeatureSpare) != 0 &&
-                          (connection.is_spare || has_room_for_spare());
+    if ((connection.features & kClientFeatureSpare) == 0) return;
+    connection.is_spare = connection.is_spare || has_room_for_spare();
+    connection.is_declined_spare = !connection.is_spare;
   };
   if (connection.is_relay && header.opcode == Opcode::kReason) {
     Distrust(id, "the relaying node no longer trusts this client");
@@ -268,6 +269,11 @@ bool ClientLinks::IsParked(ConnectionId id) const {
 bool ClientLinks::IsSpare(ConnectionId id) const {
   const Connection* const connection = Find(id);
   return connection != nullptr && connection->is_spare;
+}
+
+bool ClientLinks::IsDeclinedSpare(ConnectionId id) const {
+  const Connection* const connection = Find(id);
+  return connection != nullptr && connection->is_declined_spare;
 }
 
 bool ClientLinks::IsPolling(ConnectionId id) const {

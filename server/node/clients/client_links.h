@@ -86,6 +86,8 @@ class ClientLinks {
   [[nodiscard]] size_t FrameBytesMax(ConnectionId id) const;
   [[nodiscard]] bool IsParked(ConnectionId id) const;
   [[nodiscard]] bool IsSpare(ConnectionId id) const;
+  // Returns true if the client has asked for a spare, and the quota had no room for one.
+  [[nodiscard]] bool IsDeclinedSpare(ConnectionId id) const;
   [[nodiscard]] bool IsPolling(ConnectionId id) const;
   // It knows no pushes, and gets each answer from the node that it asked.
   [[nodiscard]] bool IsSimple(ConnectionId id) const;
@@ -205,6 +207,7 @@ class ClientLinks {
     bool has_relayed_session = false;
     bool is_parked = false;
     bool is_spare = false;
+    bool is_declined_spare = false;
     bool is_simple = false;
     bool wants_relay = false;
     bool is_relay = false;  // of another node's client

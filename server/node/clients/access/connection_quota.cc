@@ -1,5 +1,6 @@
 #include "server/node/clients/access/connection_quota.h"
 
+#include <algorithm>
 #include <string>
 
 #include "protocol/lock.pb.h"
@@ -19,7 +20,9 @@ void ConnectionQuota::OnHello(ConnectionId id) {
   if (!links_.IsOpen(id) || links_.CredentialsOf(id).is_in_process) return;
   Tenant& tenant = tenants_.Of(links_.CallerOf(id).principal());
   if (!links_.IsParked(id) && !links_.IsSpare(id)) {
-    if (AddOrdinaryOrExcess(id, tenant).kind == Kind::kExcess) DisplaceExcess(tenant);
+    const Seat& seat = links_.IsDeclinedSpare(id) ? Add(id, tenant, Kind::kExcess)
+                                                  : AddOrdinaryOrExcess(id, tenant);
+    if (seat.kind == Kind::kExcess) DisplaceExcess(tenant);
   } else if (tenant.standbys < tenants_.LimitsOf(tenant).connections) {
     Add(id, tenant, Kind::kStandby);
   } else {
@@ -86,7 +89,10 @@ bool ConnectionQuota::Promote(Seat& seat) {
 
 void ConnectionQuota::DisplaceExcess(Tenant& tenant) {
   const uint64_t sessions = tenants_.SessionsOf(tenant);
-  const uint64_t allowed = 2 * sessions + kSpareExcess;
+  const uint64_t quota = tenants_.LimitsOf(tenant).connections;
+  const uint64_t room = quota - std::min(quota, tenant.connections);
+  if (tenant.excess.size() <= room) return;
+  const uint64_t allowed = room + 2 * sessions + kSpareExcess;
   for (int step = 0; step < kDisplacementStepsMax; ++step) {
     if (tenant.excess.size() <= allowed) return;
     const ConnectionId oldest = tenant.excess.front();

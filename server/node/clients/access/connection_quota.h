@@ -8,13 +8,14 @@
 //   - With a session attached, it works like any other connection.
 //   - If the quota has room again, it becomes an ordinary connection.
 //
-// A principal may have two excess connections for each of its sessions, plus kSpareExcess. Beyond
-// that, each new one displaces the oldest that has no session. Refusing the new one instead would
+// A principal may have two excess connections for each of its sessions, plus kSpareExcess and the
+// room in its quota. Beyond that, each new one displaces the oldest that has no session. Refusing the new one instead would
 // let a client that connects in a loop keep the principal's other clients from reattaching.
 //
 // Standby connections have no access token, so their principal is uncertain. They are counted
 // separately against the same number, and never take the place of an ordinary connection. Spares
-// (client_links.h) count with them.
+// (client_links.h) count with them. One that is declined begins as an excess connection, so that it
+// takes no place unless its client uses or keeps it.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_CLIENTS_ACCESS_CONNECTION_QUOTA_H_

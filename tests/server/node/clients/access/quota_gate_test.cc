@@ -314,6 +314,18 @@ TEST_F(Quotas, SparesTakeNoPlaceUntilTheirFirstRequest) {
   EXPECT_EQ(LimitOfRead(spare), "quota.connections");
 }
 
+TEST_F(Quotas, DeclinedSparesTakeNoPlaceAndFitTheRoomThatIsLeft) {
+  constexpr uint64_t kFeatures = kClientFeatureLeaderPoll | kClientFeatureSpare;
+  constexpr size_t kQuota = 2 * ConnectionQuota::kSpareExcess;
+  LimitAnn({.connections = kQuota});
+  std::vector<TestClient> clients;
+  for (size_t i = 0; i < 2 * kQuota; ++i) clients.push_back(As("ann", leader_, kFeatures));
+  TestClient ann = As("ann");
+  EXPECT_EQ(LimitOfRead(ann), "");
+  for (size_t i = kQuota; i + 1 < clients.size(); ++i) EXPECT_EQ(LimitOfRead(clients[i]), "");
+  EXPECT_EQ(LimitOfRead(clients.back()), "quota.connections");
+}
+
 TEST_F(Quotas, RefusalsAreAllCountedButSeldomAudited) {
   LimitAnn({.locks = 0});
   TestClient ann = As("ann");
