@@ -53,6 +53,22 @@ boost::asio::awaitable<absl::Status> CheckIsRestored(NodeReader& reader, Fencing
   co_return absl::OkStatus();
 }
 
+// Sends `request` only if there is a delay, because a cluster below feature level 7 would refuse it.
+boost::asio::awaitable<absl::Status> EndRestoreDelay(NodeReader& reader,
+                                                     pb::UnlockRequest request) {
+  pb::GetLockRequest any;
+  any.set_name("-");
+  pb::GetLockReply lock;
+  reader.RenewDeadline();
+  absl::Status status = co_await reader.Read(Opcode::kGetLock, any, &lock);
+  if (!status.ok() || lock.lock().restore_delay_until() == 0) co_return status;
+  pb::UnlockReply reply;
+  status = co_await reader.Read(Opcode::kUnlock, request, &reply);
+  if (!status.ok() || reply.result() == pb::UNLOCK_RESULT_FREED) co_return status;
+  co_return absl::FailedPreconditionError(
+      "the restore has printed a higher token, so nothing was ended; lockctl health shows it");
+}
+
 }  // namespace
 
 struct UnlockCall : ClusterCall {
@@ -95,6 +111,7 @@ struct UnlockThroughCall : ClusterCall {
     list.set_each_hold(true);
     pb::ListLocksReply page;
     pb::UnlockRequest request;
+    request.set_token(options.token.value());
     request.set_is_now(true);
     request.set_by(options.by);
     request.set_reason(options.reason);
@@ -110,6 +127,7 @@ struct UnlockThroughCall : ClusterCall {
       }
       // The check follows the first page, so that it covers every session on that page.
       if (term == 0) status = co_await CheckIsRestored(reader, options.token);
+      if (term == 0 && status.ok()) status = co_await EndRestoreDelay(reader, request);
       if (!status.ok()) co_return status;
       for (const pb::LockRecord& lock : page.locks()) {
         if (lock.holds().empty() || lock.holds(0).is_closed()) continue;

@@ -205,7 +205,7 @@ func (l *Lock) Token() uint64 { return l.acquire.grant.Token }
 // needs it to fence holders that share a lock.
 func (l *Lock) FenceFloor() uint64 { return l.acquire.grant.FenceFloor }
 
-// Abandoned reports whether the previous exclusive holder lost the lock instead of unlocking it.
+// Abandoned reports whether the previous writer lost the lock instead of unlocking it.
 // Its work may then be half done.
 func (l *Lock) Abandoned() bool { return l.acquire.grant.Previous != 0 }
 

@@ -102,7 +102,7 @@ export interface LockInfo {
   /** Oldest first. */
   holders: Holder[];
   waiters: number;
-  /** How the last exclusive hold ended, as in `Lock.previous`. */
+  /** How the last writer's hold ended, as in `Lock.previous`. */
   previous: string;
 }
 

@@ -16,10 +16,18 @@ void RemoveOwnHold(SessionId session, std::vector<const HoldRecord*>* holders) {
 
 }  // namespace
 
+uint64_t SizeFor(const LockRecord& lock, const Wanted& wanted) {
+  uint64_t size = wanted.of;
+  for (const HoldRecord& holder : lock.holders) {
+    if (holder.of != 0 && holder.session_id != wanted.session) size = std::min(size, holder.of);
+  }
+  return size;
+}
+
 std::vector<const HoldRecord*> BlockingHolders(const LockRecord& lock, const Wanted& wanted) {
   uint64_t permits = wanted.permits;
   for (const HoldRecord& holder : lock.holders) permits += holder.permits;
-  const bool has_permits = wanted.mode != LockMode::kPermits || permits <= wanted.of;
+  const bool has_permits = wanted.mode != LockMode::kPermits || permits <= SizeFor(lock, wanted);
   std::vector<const HoldRecord*> found;
   for (const HoldRecord& holder : lock.holders) {
     if (!has_permits || !AreCompatible(holder.mode, wanted.mode)) found.push_back(&holder);
@@ -30,7 +38,7 @@ std::vector<const HoldRecord*> BlockingHolders(const LockRecord& lock, const Wan
 Blocker BlockerOf(const LockRecord& lock, size_t place) {
   const WaiterRecord& waiter = lock.queue.at(place);
   std::vector<const HoldRecord*> holders =
-      BlockingHolders(lock, {waiter.mode, waiter.permits, waiter.of});
+      BlockingHolders(lock, {waiter.mode, waiter.permits, waiter.of, waiter.session_id});
   if (waiter.is_convert) RemoveOwnHold(waiter.session_id, &holders);
   if (!holders.empty()) return {.holder = holders.front()};
   for (size_t i = 0; i < place; ++i) {

@@ -18,7 +18,12 @@ struct Wanted {
   LockMode mode = LockMode::kExclusive;
   uint64_t permits = 0;
   uint64_t of = 0;
+  SessionId session{};
 };
+
+// Returns the size of the semaphore for this request: the smallest of its own and of those that the
+// holds of other sessions state.
+[[nodiscard]] uint64_t SizeFor(const LockRecord& lock, const Wanted& wanted);
 
 // Returns the holders that block the request, oldest first. If the request asks for more permits
 // than are free, every holder blocks it. For a conversion, the result can include the hold that is

@@ -14,17 +14,19 @@ namespace lockd {
 namespace {
 
 Json HoldToJson(const HoldRecord& hold) {
-  return {{"session_id", absl::StrCat(hold.session_id)},
-          {"owner_id", EscapeName(hold.owner_id)},
-          {"token", TextOrNull(!hold.token.is_zero(), absl::StrCat(hold.token))},
-          {"mode", std::string(ToString(hold.mode))},
-          {"permits",
-           NumberOrNull(hold.mode == LockMode::kPermits, static_cast<int64_t>(hold.permits))},
-          {"timestamp", hold.timestamp},
-          {"expiration_time", hold.expiration_time},
-          {"value", TextOrNull(!hold.value.empty(), EscapeName(hold.value))},
-          {"state", StateOf(hold)},
-          {"of", NumberOrNull(hold.of != 0, static_cast<int64_t>(hold.of))}};
+  Json json = {{"session_id", absl::StrCat(hold.session_id)},
+               {"owner_id", EscapeName(hold.owner_id)},
+               {"token", TextOrNull(!hold.token.is_zero(), absl::StrCat(hold.token))},
+               {"mode", std::string(ToString(hold.mode))},
+               {"permits",
+                NumberOrNull(hold.mode == LockMode::kPermits, static_cast<int64_t>(hold.permits))},
+               {"timestamp", hold.timestamp},
+               {"expiration_time", hold.expiration_time},
+               {"value", TextOrNull(!hold.value.empty(), EscapeName(hold.value))},
+               {"state", StateOf(hold)},
+               {"of", NumberOrNull(hold.of != 0, static_cast<int64_t>(hold.of))}};
+  if (hold.is_lock_delay) json["is_lock_delay"] = true;
+  return json;
 }
 
 Json BlockerToJson(const Blocker& blocker) {
@@ -98,6 +100,7 @@ Json ToJson(const LockRecord& lock) {
                {"previous", std::string(ToString(lock.previous))},
                {"permits_in_use", NumberOrNull(permits > 0 && lock.holds == lock.holders.size(),
                                                static_cast<int64_t>(permits))}};
+  if (lock.restore_delay_until != 0) json["restore_delay_until"] = lock.restore_delay_until;
   if (lock.age.is_stale) json["age_ms"] = NumberOrNull(lock.age.ms);
   return WithTextKeys(std::move(json));
 }

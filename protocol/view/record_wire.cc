@@ -130,7 +130,8 @@ std::vector<HoldRecord> HoldersOf(const client::pb::LockRecord& lock) {
                        .is_closed = hold.is_closed(),
                        .is_revoked = hold.is_revoked(),
                        .of = hold.of(),
-                       .is_restored = hold.is_restored()});
+                       .is_restored = hold.is_restored(),
+                       .is_lock_delay = hold.is_lock_delay()});
   }
   return holders;
 }
@@ -173,6 +174,7 @@ LockRecord ToRecord(const client::pb::LockRecord& lock, const client::pb::Stamp&
   record.holds = std::max<uint64_t>(lock.hold_count(), record.holders.size());
   record.previous = FromWire(lock.previous());
   record.is_delayed = lock.is_delayed();
+  record.restore_delay_until = lock.restore_delay_until();
   return record;
 }
 

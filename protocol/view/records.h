@@ -45,6 +45,8 @@ struct HoldRecord {
   uint64_t of = 0;
   // A restore has ended its session, and it blocks the lock until `expiration_time`. It also counts as revoked.
   bool is_restored = false;
+  // With `is_closed`: `expiration_time` comes from the lock-delay, and not from the at-least.
+  bool is_lock_delay = false;
 };
 
 // A request that waits for a lock.
@@ -89,7 +91,7 @@ struct LockRecord {
   uint64_t holds = 0;
   // GetLock with ReadOptions::queue_max: the first ones that wait, in order.
   std::vector<WaiterRecord> queue{};
-  HoldEnd previous = HoldEnd::kReleased;  // of the last exclusive hold that has ended
+  HoldEnd previous = HoldEnd::kReleased;  // what the next exclusive holder will be told
   // GetLock with ReadOptions::ends_max: the holds that have ended last, the newest first. No end
   // after log entry `last_ends_after_index` is missing. Earlier ones may be: a node looks only at
   // the last 25,000 events of all locks, and at the last 20 ends that were no release.
@@ -98,6 +100,8 @@ struct LockRecord {
   // Whether all holds have ended, but a delay or a restore still blocks the name. `held` is then
   // true too.
   bool is_delayed = false;
+  // GetLock: if not 0, a restore blocks all names until this time, in wall-clock ms.
+  int64_t restore_delay_until = 0;
 };
 
 enum class LockEventKind : uint8_t {

@@ -164,9 +164,9 @@ unless you add --move-aside. Run this with the same file for every node in
 nodes from the file's `peers` before you start it.
 See lockd --help for the node's flags.
 
-In the new cluster, all sessions have ended. Locks that were held become
-available after the longest TTL. New fencing tokens are higher than all
-earlier ones, provided that the machines' clocks are correct.)";
+In the new cluster, all sessions have ended. It grants no lock until the longest
+TTL has passed, or until you run the command that this one prints. New fencing
+tokens are higher than all earlier ones, provided that the clocks are correct.)";
 
 constexpr char kSalvageHelp[] = R"(Save the state of a stopped node as a backup
 

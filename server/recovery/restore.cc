@@ -78,10 +78,13 @@ storage::StorageOptions MakeStorageOptions(const storage::DataDirectory& directo
   return options;
 }
 
-std::string DelayAdvice(const state::LockDatabase& database, ClusterTime delayed_until) {
-  if (database.CountHeldLocks() == 0) return "";
+std::string DelayAdvice(const Config& config, const state::LockDatabase& database,
+                        ClusterTime delayed_until) {
+  const bool delays_all = config.feature_level_max >= 7;
+  if (delays_all ? delayed_until == database.time() : database.CountHeldLocks() == 0) return "";
   return absl::StrCat(
-      "These locks cannot be acquired for ", FormatDurationMs(delayed_until - database.time()),
+      delays_all ? "No lock can" : "These locks cannot", " be acquired for ",
+      FormatDurationMs((delayed_until - database.time() + 999) / 1'000 * 1'000),
       " after the new cluster starts. That is the longest TTL in\n"
       "the backup, for which clients of the old cluster may keep working. Once you have stopped\n"
       "them all, you can end the delay in the new cluster:\n\n"
@@ -106,10 +109,12 @@ std::string Report(const Config& config, const std::string& file, const LoadedSn
       "restored ", config.data_dir, " for node ", config.node_id, " of a new cluster ",
       config.cluster_name, " from ", file, ": the state of cluster ", old_cluster, " after entry ",
       backup.id.base.index, ", ", database.CountHeldLocks(), " held locks\n",
-      DelayAdvice(database, delayed_until), "Restore the same file for each of the nodes ",
+      DelayAdvice(config, database, delayed_until), "Restore the same file for each of the nodes ",
       FormatPeers(config.peers), ", and start them all.\n",
-      "Before that, let the longest TTL of your clients pass since the old cluster stopped: locks\n"
-      "that were granted after the backup may still be in use.\n");
+      config.feature_level_max >= 7 && database.feature_level() >= 7
+          ? ""
+          : "Before that, let the longest TTL of your clients pass since the old cluster stopped: "
+            "locks\nthat were granted after the backup may still be in use.\n");
 }
 
 std::string StartAdvice(const Config& config, bool has_policy, std::vector<std::string> command) {

@@ -8,7 +8,7 @@ lockd_library(lockd_state
     invariants/invariants.cc invariants/invariants_marks.cc invariants/invariants_modes.cc
     snapshot/policy_records.cc snapshot/snapshot_checks.cc snapshot/snapshot_loader.cc snapshot/snapshot_writer.cc
     tables/cluster_metadata.cc tables/deadline_queue.cc tables/hold_ends.cc tables/lock_table.cc
-    tables/session_table.cc tables/stored_policy.cc tables/tables.cc
+    tables/semaphore_sizes.cc tables/session_table.cc tables/stored_policy.cc tables/tables.cc
   DEPS lockd_base absl::btree absl::flat_hash_map absl::flat_hash_set absl::hash absl::status
     absl::statusor absl::strings)
 lockd_often_run(lockd_state)

@@ -55,6 +55,9 @@ enum class DigestTag : uint64_t {
   kStagedPolicy,
   // Since feature level 5.
   kUnansweredOpens,  // only if there was one
+  // Since feature level 7.
+  kRestoreDelay,  // only if a field is set
+  kSiblingEnd,
 };
 
 class Hasher {

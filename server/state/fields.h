@@ -294,6 +294,14 @@ void PrincipalTail(IO& io, T& principal) {
 }
 
 template <typename IO, typename T>
+void RestoreDelayFields(IO& io, T& delay) {
+  auto& [longest_ttl_ms, until, token] = delay;
+  io.Number(longest_ttl_ms);
+  io.Number(until);
+  io.Number(token);
+}
+
+template <typename IO, typename T>
 void ClaimFields(IO& io, T& claim) {
   auto& [name, mode, permits, of] = claim;
   io.Bytes(name);
@@ -306,7 +314,7 @@ template <typename IO, typename T>
 void HoldExtrasFields(IO& io, T& extras) {
   auto& [permits, of, at_least_ms, lock_delay_ms, value, also, state, is_part, closed_until,
          wants_notice, is_wanted, converts, waited_for_by, is_inherited, first_token, revoked_until,
-         delayed_by] = extras;
+         delayed_by, delayed_owner] = extras;
   io.Number(permits);
   io.Number(of);
   io.Number(at_least_ms);
@@ -327,6 +335,7 @@ void HoldExtrasFields(IO& io, T& extras) {
   io.Number(first_token);
   io.Number(revoked_until);
   PrincipalTail(io, delayed_by);
+  io.Tail(delayed_owner, [&io](auto& owner) { io.Bytes(owner); });  // only after a principal
 }
 
 // The fields of a HoldSpec, for snapshots and the digest; and for an Acquire in the log, with its

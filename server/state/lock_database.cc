@@ -53,8 +53,7 @@ HoldView ViewOf(const Tables& tables, const HoldRecord& hold) {
   view.of = hold.spec.more->of;
   view.granted_wall = hold.granted_wall;
   ClusterTime end = kNeverCluster;
-  const SessionSlot slot = tables.sessions.Find(hold.session);
-  if (slot != kNoRecord) view.owner_id = tables.sessions[slot].owner_id;
+  view.owner_id = tables.OwnerOf(hold);
   if (hold.session_slot != kNoRecord) {
     end = tables.sessions[hold.session_slot].effective_deadline();
     view.is_restored = tables.IsRestored(hold);
@@ -66,6 +65,7 @@ HoldView ViewOf(const Tables& tables, const HoldRecord& hold) {
     }
   } else {
     end = hold.deadline();
+    view.is_lock_delay = tables.IsLockDelay(hold);
   }
   view.expiration_wall = tables.wall_time + (end - tables.time);
   return view;
@@ -82,6 +82,19 @@ LockView LockViewOf(const Tables& tables, const HoldRecord& hold) {
   view.holds = tables.locks.HoldsOf(lock);
   view.waiters = record.waiter_count;
   view.previous = tables.LastEndOf(view.name).end;
+  return view;
+}
+
+LockView HeldLockView(const Tables& tables, LockSlot lock, size_t holds_max) {
+  const HoldRecord& first = tables.locks.hold(tables.locks[lock].first_hold);
+  LockView view = LockViewOf(tables, first);
+  view.is_delayed = IsDelayed(tables, lock, /*scan_budget=*/nullptr);
+  view.value = first.spec.more->value;
+  for (HoldSlot id = first.next; id != kNoRecord && view.others.size() + 1 < holds_max;
+       id = tables.locks.hold(id).next) {
+    view.others.push_back(ViewOf(tables, tables.locks.hold(id)));
+    view.others.back().value = tables.locks.hold(id).spec.more->value;
+  }
   return view;
 }
 
@@ -119,6 +132,8 @@ const char* LimitName(LimitKind limit) {
       return "quota.waiters";
     case LimitKind::kValueBytesQuota:
       return "quota.value_bytes";
+    case LimitKind::kRestoreDelay:
+      return "restore_delay";
   }
   LOCKD_UNREACHABLE("limit ", static_cast<int>(limit));
 }
@@ -135,8 +150,23 @@ CommandResult LockDatabase::Dispatch(const C& command) {
   } else if constexpr (Applies<SessionLifecycle, C>) {
     return session_lifecycle_.Apply(command);
   } else {
-    return tables_.cluster.Apply(command);
+    return ApplyToCluster(command);
   }
+}
+
+template <typename C>
+CommandResult LockDatabase::ApplyToCluster(const C& command) {
+  const uint32_t level = feature_level();
+  CommandResult result = tables_.cluster.Apply(command);
+  if (level < 7 && feature_level() >= 7) BeginLevel7();
+  return result;
+}
+
+void LockDatabase::BeginLevel7() {
+  tables_.restore_delay.longest_ttl_ms = session_lifecycle_.LongestTtlMs();
+  tables_.locks.EnforceSizes();
+  // A waiter in the backlog may no longer fit. It then waits for the holders.
+  granter_.ForEachInBacklog([this](LockSlot lock) { notices_.OnLockChanged(lock); });
 }
 
 // A session that exists may have sent any requests already, so its acquire is left to its client.
@@ -163,14 +193,20 @@ CommandResult LockDatabase::Dispatch(const OpenAndAcquire& command) {
   return result;
 }
 
-// A Refound is a Bootstrap that also moves the counter forward.
+// A Refound is a Bootstrap that also moves the counter forward, and begins the RestoreDelay.
 CommandResult LockDatabase::Dispatch(const Refound& command) {
   if (command.numbers_from <= tables_.last_number ||
       command.bootstrap.feature_level < feature_level()) {
     return Refused(Refusal::kInvalid);
   }
-  CommandResult result = tables_.cluster.Apply(command.bootstrap);
-  if (result.refusal == Refusal::kNone) tables_.last_number = command.numbers_from;
+  CommandResult result = ApplyToCluster(command.bootstrap);
+  if (result.refusal != Refusal::kNone) return result;
+  if (RestoreDelay& delay = tables_.restore_delay; delay.longest_ttl_ms > 0) {
+    delay.until = tables_.LeaseFromNow(delay.longest_ttl_ms);
+    delay.token = tables_.last_number;
+    granter_.RebuildBacklog();
+  }
+  tables_.last_number = command.numbers_from;
   return result;
 }
 
@@ -194,7 +230,9 @@ CommandResult LockDatabase::Dispatch(const StagePolicy& command) {
 ApplyResult LockDatabase::Apply(ClusterTime time, absl::string_view payload) {
   LOCKD_CHECK(time >= tables_.time, "cluster time goes back from ", tables_.time, " to ", time);
   if (time.value() / kYoungMsMax != tables_.time.value() / kYoungMsMax) tables_.SumYoung();
+  const bool was_delayed = tables_.is_restore_delayed();
   tables_.time = time;
+  if (was_delayed && !tables_.is_restore_delayed()) granter_.RebuildBacklog();
   if (tables_.locks.names().is_large() && !payload.empty()) PrefetchNames(payload);
   const size_t count = payload.empty() ? 0 : batch_.Begin(payload);
   if (!payload.empty()) tables_.wall_time = batch_.wall_time();
@@ -234,7 +272,7 @@ void LockDatabase::PrefetchNames(absl::string_view payload) {
 void LockDatabase::CleanUp() {
   const uint64_t units = settings().cleanup_holds_max;
   Budget budget(units);
-  while (!budget.is_exhausted() && NextDeadline() <= tables_.time) {
+  while (!budget.is_exhausted() && tables_.NextDeadline() <= tables_.time) {
     const DeadlineOwner due = tables_.deadlines.earliest().owner;
     if (const auto* const waiter = std::get_if<WaiterSlot>(&due)) {
       budget.Spend(tables_.BulkOfEnding(*waiter));
@@ -281,18 +319,12 @@ std::vector<WaiterView> LockDatabase::GetQueue(absl::string_view name, size_t co
 
 LockView LockDatabase::GetLock(absl::string_view name, size_t holds_max) const {
   const LockSlot lock = tables_.locks.Find(name);
-  if (lock == kNoRecord) return FreeLockView(tables_, name, 0);
-  if (tables_.locks[lock].first_hold == kNoRecord) {
-    return FreeLockView(tables_, name, tables_.locks[lock].waiter_count);
-  }
-  const HoldRecord& first = tables_.locks.hold(tables_.locks[lock].first_hold);
-  LockView view = LockViewOf(tables_, first);
-  view.is_delayed = IsDelayed(tables_, lock, /*scan_budget=*/nullptr);
-  view.value = first.spec.more->value;
-  for (HoldSlot id = first.next; id != kNoRecord && view.others.size() + 1 < holds_max;
-       id = tables_.locks.hold(id).next) {
-    view.others.push_back(ViewOf(tables_, tables_.locks.hold(id)));
-    view.others.back().value = tables_.locks.hold(id).spec.more->value;
+  const bool is_held = lock != kNoRecord && tables_.locks[lock].first_hold != kNoRecord;
+  const uint64_t waiters = lock == kNoRecord ? 0 : tables_.locks[lock].waiter_count;
+  LockView view =
+      is_held ? HeldLockView(tables_, lock, holds_max) : FreeLockView(tables_, name, waiters);
+  if (tables_.is_restore_delayed()) {
+    view.restore_delay_until = tables_.wall_time + (tables_.restore_delay.until - tables_.time);
   }
   return view;
 }
@@ -401,6 +433,7 @@ QuotaLimits LockDatabase::QuotaOf(absl::string_view principal) const {
 uint64_t LockDatabase::ValueOfLimit(LimitKind limit, absl::string_view principal) const {
   switch (limit) {
     case LimitKind::kNone:
+    case LimitKind::kRestoreDelay:
       return kNoQuota;
     case LimitKind::kSessionsMax:
       return settings().sessions_max;
@@ -506,6 +539,11 @@ std::vector<Sequence> LockDatabase::WantedAcquires(SessionId session, size_t cou
   return acquires;
 }
 
+ClusterTime LockDatabase::NextDeadline() const {
+  const ClusterTime next = tables_.NextDeadline();
+  return tables_.is_restore_delayed() ? std::min(next, tables_.restore_delay.until) : next;
+}
+
 bool LockDatabase::HasBacklog() const {
   return NextDeadline() <= tables_.time || granter_.has_backlog() || notices_.has_backlog() ||
          absences_.has_backlog();
@@ -515,9 +553,9 @@ bool LockDatabase::HasBacklog() const {
 
 void LockDatabase::BeginSnapshot() {
   LOCKD_CHECK(snapshot_ == nullptr && !is_applying(), "a snapshot begins at a wrong moment");
-  const ClusterRecord cluster{tables_.time,   tables_.wall_time,       last_number(),
-                              cluster_id(),   feature_level(),         settings(),
-                              last_node_id(), tables_.unanswered_opens};
+  const ClusterRecord cluster{tables_.time,   tables_.wall_time,        last_number(),
+                              cluster_id(),   feature_level(),          settings(),
+                              last_node_id(), tables_.unanswered_opens, tables_.restore_delay};
   snapshot_ = std::make_unique<SnapshotWriter>(
       cluster, tables_.cluster, digest(), &tables_.sessions, &tables_.hold_ends, &tables_.locks);
   tables_.set_snapshot(snapshot_.get());

@@ -74,7 +74,8 @@ class LockDatabase {
   // empty. In each hold:
   //
   //   value            appears at the last of the hold's names
-  //   owner_id         of a delayed hold, appears for as long as its session is remembered
+  //   owner_id         of a hold that was delayed below feature level 7, appears only for as long
+  //                    as its session is remembered
   //   granted_wall     is the wall time of the entry that granted or reserved the name
   //   expiration_wall  is the last applied wall time plus the cluster time that remains until the
   //                    earlier of the hold's and its session's deadline, or until a delay ends
@@ -158,9 +159,9 @@ class LockDatabase {
   [[nodiscard]] std::vector<Sequence> WantedAcquires(SessionId session, size_t count_max) const;
 
   // -- for the leader --
-  // The earliest armed deadline (session, wait, hold, kept ended session), kNeverCluster when none:
-  // while one is armed the leader keeps appending time entries.
-  [[nodiscard]] ClusterTime NextDeadline() const { return tables_.NextDeadline(); }
+  // The earliest armed deadline (session, wait, hold, kept ended session, RestoreDelay),
+  // kNeverCluster when none: while one is armed the leader keeps appending time entries.
+  [[nodiscard]] ClusterTime NextDeadline() const;
   // Whether dead things are left to clean up after the last Apply.
   [[nodiscard]] bool HasBacklog() const;
 
@@ -237,6 +238,9 @@ class LockDatabase {
   CommandResult Dispatch(const Refound& command);
   CommandResult Dispatch(const RaiseTokenFloor& command);
   CommandResult Dispatch(const StagePolicy& command);
+  template <typename C>
+  CommandResult ApplyToCluster(const C& command);
+  void BeginLevel7();
 
   // Each part uses only the parts above it.
   Tables tables_;

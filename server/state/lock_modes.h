@@ -29,6 +29,11 @@ constexpr uint32_t ConflictingWaiters(LockMode mode) {
   return ConflictingHolds(mode) | (mode == LockMode::kPermits ? BitOf(mode) : 0);
 }
 
+// Returns false for the modes of readers, which leave nothing to clean up.
+constexpr bool Writes(LockMode mode) {
+  return !AreCompatible(mode, LockMode::kShared);
+}
+
 }  // namespace lockd::state
 
 #endif  // LOCKD_SERVER_STATE_LOCK_MODES_H_

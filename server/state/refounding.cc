@@ -1,5 +1,8 @@
 #include "server/state/refounding.h"
 
+#include "absl/strings/str_cat.h"
+#include "protocol/base/text.h"
+
 namespace lockd::state {
 namespace {
 
@@ -22,6 +25,16 @@ std::optional<uint64_t> NumbersFrom(uint64_t last, WallTime now) {
   const uint64_t from = (minute << kMinuteBits) + (rest_ms << kMillisecondBits);
   if (from < last + kMargin) return std::nullopt;
   return from;
+}
+
+std::string DescribeRestoreDelay(const RestoreDelay& delay, ClusterTime now) {
+  const int64_t left_ms = delay.until - now;
+  if (left_ms <= 0) return "the cluster granted no lock in the delay after a restore; try again";
+  return absl::StrCat("the cluster was restored, and grants no lock for another ",
+                      FormatDurationMs((left_ms + 999) / 1'000 * 1'000),
+                      ", because clients of the old cluster may still be working; once they have "
+                      "all stopped, run: lockctl unlock --now --through-token ",
+                      delay.token);
 }
 
 }  // namespace lockd::state

@@ -8,8 +8,8 @@
 //                   and tokens go on. Also of a cluster that is made from nothing
 //
 // What was granted after the backup was taken is not known here, and clients may still act on it.
-// Three things make up for that: no session goes on; a lock that was held then is not granted for
-// as long as its owner may believe in it; and every token is above all that the old cluster, or
+// Three things make up for that: no session goes on; no lock is granted for as long as an owner may
+// believe in it (RestoreDelay; below feature level 7, only those held then); and every token is above all that the old cluster, or
 // another one refounded from the same backup, has ever given. For the last one there is no other
 // source than the clock on the wall, on which only this and the bound of RaiseTokenFloor depend.
 //
@@ -19,8 +19,10 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "protocol/base/time.h"
+#include "server/state/types.h"
 
 namespace lockd::state {
 
@@ -37,6 +39,9 @@ namespace lockd::state {
 // behind that of the node that founded the cluster before, or it was done within this second. Or
 // the clock is not set: then a cluster without a backup begins with 1. Lasts until 2151.
 [[nodiscard]] std::optional<uint64_t> NumbersFrom(uint64_t last, WallTime now);
+
+// Explains the delay in a refusal or a health check, and names the command that ends it.
+[[nodiscard]] std::string DescribeRestoreDelay(const RestoreDelay& delay, ClusterTime now);
 
 }  // namespace lockd::state
 

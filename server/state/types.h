@@ -30,13 +30,13 @@ namespace lockd::state {
 // cluster's feature level once all members support it; apply ends the process on a command above
 // the level it knows and never skips one.
 inline constexpr uint16_t kCommandVersion = 1;
-inline constexpr uint32_t kFeatureLevelMax = 6;
+inline constexpr uint32_t kFeatureLevelMax = 7;
 // The lowest level at which a leader serves. Lower ones occur only in stored logs and snapshots.
 inline constexpr uint32_t kFeatureLevelMin = 6;
 
 inline constexpr int64_t kEndedSessionKeptMs = 60'000;
-// How long, and of how many names, it is known that their last exclusive hold was not released.
-inline constexpr int64_t kHoldEndKeptMs = int64_t{31} * 24 * 3'600'000;
+// How long, and of how many names, it is known that their last writer's hold was not released.
+inline constexpr int64_t kHoldEndKeptBelowLevel7Ms = int64_t{31} * 24 * 3'600'000;
 inline constexpr int64_t kHoldEndKeptBelowLevel5Ms = 3'600'000;
 inline constexpr size_t kHoldEndsMax = 100'000;
 // For so long after an evicted hold has ended, names without a record report kUnknown.
@@ -90,7 +90,8 @@ struct Claim {
   std::string name;
   LockMode mode = LockMode::kExclusive;
   // Of kPermits: so many, when with those that others have they are together at most `of`. Requests
-  // need not agree on `of`, so that a semaphore's size can change while it is in use.
+  // need not agree on `of`, so that a semaphore's size can change while it is in use. From feature
+  // level 7 on, the total must also fit the `of` in the holds of all other sessions.
   uint64_t permits = 0;
   uint64_t of = 0;
   friend bool operator==(const Claim&, const Claim&) = default;
@@ -142,6 +143,8 @@ struct HoldExtras {
   // Of a hold that was delayed at feature level 3 or higher: the principal (or kAnonymous) whose
   // quota it counts towards. Its session may be forgotten long before the delay ends.
   Sparse<std::string> delayed_by{};
+  // Of a hold that was delayed at feature level 7 or higher: the owner id of that session.
+  Sparse<std::string> delayed_owner{};
   friend bool operator==(const HoldExtras&, const HoldExtras&) = default;
 };
 
@@ -272,7 +275,7 @@ struct Reconcile {
 
 // An operator ends what is somebody else's. `by` and `reason` are for the logs.
 struct Unlock {
-  std::string name;
+  std::string name;    // Empty: ends the RestoreDelay instead. That needs feature level 7.
   FencingToken token;  // zero: the only hold that there is
   bool is_now = false;
   std::string by;
@@ -296,6 +299,14 @@ struct Bootstrap {
 struct Refound {
   Bootstrap bootstrap;        // its settings are those of the state, unless they are to change
   uint64_t numbers_from = 0;  // ids and tokens are above this; itself above all that were given
+};
+// After a restore, nothing is granted for the longest TTL, because the backup lacks the newest holds.
+// All fields are zero below feature level 7.
+struct RestoreDelay {
+  int64_t longest_ttl_ms = 0;  // of all sessions so far
+  ClusterTime until{};         // It stays when the delay is over.
+  uint64_t token = 0;          // the backup's last number, which an Unlock needs to end the delay
+  friend bool operator==(const RestoreDelay&, const RestoreDelay&) = default;
 };
 struct RegisterMember {
   Member member;
@@ -381,7 +392,7 @@ enum class Refusal : uint8_t {
 struct Grant {
   FencingToken token;
   LockMode mode = LockMode::kExclusive;
-  HoldEnd previous = HoldEnd::kReleased;  // of the last exclusive hold before it
+  HoldEnd previous = HoldEnd::kReleased;  // of the last writer before it (hold_ends.h)
   bool is_wanted = false;                 // somebody waits for it already
   FencingToken fence_floor;
   ClusterTime granted_at;
@@ -404,10 +415,11 @@ enum class LimitKind : uint8_t {
   kLocksQuota,
   kWaitersQuota,
   kValueBytesQuota,
+  kRestoreDelay,  // no setting: see RestoreDelay
 };
 // Returns true for a quota of one principal, and false for a limit of the cluster.
 [[nodiscard]] constexpr bool IsQuota(LimitKind limit) {
-  return limit >= LimitKind::kSessionsQuota;
+  return limit >= LimitKind::kSessionsQuota && limit <= LimitKind::kValueBytesQuota;
 }
 // The name of the setting as operators know it ("locks_max"); empty for kNone.
 [[nodiscard]] const char* LimitName(LimitKind limit);
@@ -569,7 +581,7 @@ struct ApplyResult {
 struct HoldView {
   HoldState state = HoldState::kHeld;
   SessionId session;
-  std::string owner_id;  // empty when its session is forgotten
+  std::string owner_id;  // See LockDatabase::GetLock.
   FencingToken token;    // zero while it is only reserved
   LockMode mode = LockMode::kExclusive;
   uint64_t permits = 0;
@@ -579,7 +591,8 @@ struct HoldView {
                              // session is renewed; of a closed one: when the name opens
   std::string value;
   bool is_revoked = false;
-  bool is_restored = false;  // A restore has ended its session.
+  bool is_restored = false;    // A restore has ended its session.
+  bool is_lock_delay = false;  // It is closed for its `lock_delay_ms`, and not its `at_least_ms`.
 };
 // A lock and the oldest of its holds. If it is free, all of the HoldView is empty.
 struct LockView : HoldView {
@@ -589,7 +602,8 @@ struct LockView : HoldView {
   std::vector<HoldView> others;           // the next ones, at most kHoldsShownMax with the first
   uint64_t holds = 0;                     // all of them
   uint64_t waiters = 0;                   // At a free lock, they are absent or deferred.
-  HoldEnd previous = HoldEnd::kReleased;  // how the last exclusive hold has ended
+  HoldEnd previous = HoldEnd::kReleased;  // what an exclusive request would be told
+  WallTime restore_delay_until;           // Zero unless a RestoreDelay lasts. Set only by GetLock.
 };
 inline constexpr size_t kHoldsShownMax = 100;
 // One of those that wait for a lock.

@@ -173,7 +173,7 @@ void CheckRequest(Checker& check, const Acquire& c) {
   check.Size("the names of a request together", bytes, 1, kNamesBytesMax);
   check.True(more.state == HoldState::kHeld && !more.is_part && more.closed_until.is_zero() &&
                  !more.is_wanted && more.first_token.is_zero() && more.revoked_until.is_zero() &&
-                 !more.delayed_by,
+                 !more.delayed_by && !more.delayed_owner,
              "a request sets fields that only a hold may have");
   check.Size("waited_for_by", more.waited_for_by.size(), 0, kWaitedForByMax);
   check.True(
@@ -210,8 +210,11 @@ void Check(Checker& check, const SetValue& c, const Settings&) {
   check.Id("acquire_id", c.acquire.value());
   check.Size("value", c.value.size(), 0, kValueBytesMax);
 }
+bool EndsRestoreDelay(const Unlock& c) {
+  return c.name.empty() && c.is_now && !c.token.is_zero();
+}
 void Check(Checker& check, const Unlock& c, const Settings&) {
-  CheckName(check, c.name);
+  if (!EndsRestoreDelay(c)) CheckName(check, c.name);
   check.Range("token", c.token.value(), 0, kIdMax);
   check.Size("by", c.by.size(), 0, kNoteBytesMax);
   check.Size("reason", c.reason.size(), 0, kNoteBytesMax);
@@ -358,8 +361,8 @@ uint32_t NeededLevel(const SetValue& /*command*/) {
 uint32_t NeededLevel(const TakeOverSession& /*command*/) {
   return 2;
 }
-uint32_t NeededLevel(const Unlock& /*command*/) {
-  return 2;
+uint32_t NeededLevel(const Unlock& c) {
+  return EndsRestoreDelay(c) ? 7 : 2;
 }
 uint32_t NeededLevel(const EndSession& /*command*/) {
   return 2;

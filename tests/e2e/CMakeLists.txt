@@ -51,6 +51,8 @@ lockd_python_test(../server/http/secure_metrics e2e-extra ${promtool} NEEDS ${pr
 lockd_python_test(../tools/package/alerts e2e-extra ${promtool} NEEDS ${promtool})
 lockd_python_test(../tools/package/dying_nodes e2e-slow ${prometheus} NEEDS ${prometheus})
 lockd_python_test(stored_data e2e-extra)
+lockd_python_test(restore_delay e2e-extra)
+lockd_python_test(feature_level e2e-extra)
 lockd_python_test(../server/node/clients/access/policy e2e-extra)
 lockd_python_test(../server/http/prefix_metrics e2e-extra)
 lockd_python_test(../protocol/view/jobs e2e-extra)

@@ -140,6 +140,9 @@ class Recorder(unittest.TestCase):
         if cluster.level >= 6:
             self.job(f"{folder} absent", f"{folder}/queue", is_waiter=True).send_signal(signal.SIGKILL)
             self.assertTrue(eventually(lambda: cluster.json("explain", f"{folder}/queue")["queue"][-1]["is_absent"]))
+        if cluster.level >= 7:
+            self.job(f"{folder} sibling", f"{folder}/table", "--mode=intent-exclusive")
+            cluster.ask("unlock", f"{folder}/table", "--now")
 
     def take_leases(self):
         cluster = self.cluster

@@ -1,5 +1,6 @@
 """Opens what each format version has stored: the samples in tests/testdata/stored."""
 import json
+import re
 import subprocess
 import tarfile
 import unittest
@@ -40,6 +41,8 @@ class Level1Test(unittest.TestCase):
             self.check_leases()
         if self.level >= 4:
             self.check_markers()
+        if self.level >= 7:
+            self.assertEqual([cluster.json("get", f"{folder}/table")["previous"] for folder in ("early", "late")], ["revoked"] * 2)
         for node in KEPT:
             self.assertEqual(cluster.newest_segment(node).read_bytes()[12], 3, "the log format")
 
@@ -76,7 +79,9 @@ class Level1Test(unittest.TestCase):
         cluster = self.cluster
         if self.level >= 5:
             def results(jobs):
-                return {job["lock_id"]: (job["last_success"], job["last_failure"]) for job in jobs}
+                keys = "period", "timestamp", *["owner_id"] * (self.level >= 7)
+                return {job["lock_id"]: [run and [run[key] for key in keys] for run in (job["last_success"], job["last_failure"])]
+                        for job in jobs}
 
             self.assertEqual(results(json.loads(cluster.lockctl("jobs", "--json").stdout)), results(self.expected["jobs"]))
         for folder in "early", "late":
@@ -86,13 +91,15 @@ class Level1Test(unittest.TestCase):
         cluster, backup = self.cluster, self.expected["backup"]
         self.assertEqual(cluster.json("snapshot", "verify", "backup")["digest"], backup["digest"])
         cluster.endpoints = cluster.endpoints[:1]
-        subprocess.run([BIN / "lockd", "restore", "backup", "--data-dir=restored", f"--peer-listen={cluster.peers[0]}",
-                        "--segment-bytes=1MiB"], cwd=cluster.folder, check=True, capture_output=True)
+        report = subprocess.check_output([BIN / "lockd", "restore", "backup", "--data-dir=restored", "--segment-bytes=1MiB",
+                                          f"--peer-listen={cluster.peers[0]}"], cwd=cluster.folder, text=True)
         (cluster.folder / "0").rename(cluster.folder / "replaced")
         (cluster.folder / "restored").rename(cluster.folder / "0")
         cluster.start(0)
         self.assertEqual({name: lock["token"] for name, lock in cluster.locks().items()},
                          {name: lock["token"] for name, lock in backup["locks"].items()})
+        self.assertIn("restored", cluster.lockctl("lock", "new", "--try", "--", "true").stderr)
+        cluster.ask(*re.search("lockctl (unlock .*)", report)[1].split())
         self.assertGreater(int(cluster.ask("lock", "new", "--", "printenv", "LOCKD_TOKEN")), self.last_token)
 
 
@@ -114,6 +121,10 @@ class Level5Test(Level1Test):
 
 class Level6Test(Level1Test):
     level = 6
+
+
+class Level7Test(Level1Test):
+    level = 7
 
 
 class SamplesTest(unittest.TestCase):

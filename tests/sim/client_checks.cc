@@ -99,8 +99,9 @@ void ClientChecks::CheckBelievedNoMore(const std::string& lock, FencingToken tok
   }
 }
 
-void ClientChecks::OnRestored(FencingToken last, const Holders& at_end, const Holders& at_begin) {
-  eras_.Begins(last, at_end, at_begin);
+void ClientChecks::OnRestored(FencingToken last, const Holders& at_end, const Holders& at_begin,
+                              bool outlasts_all) {
+  eras_.Begins(last, at_end, at_begin, outlasts_all);
   // What the backup does not know is over.
   for (const auto& [lock, token] : at_end) {
     const auto kept = at_begin.find(lock);

@@ -65,7 +65,8 @@ class ClientChecks : public ClientListener {
   // This hold is over in the log.
   void OnHoldEnded(const std::string& lock, FencingToken token);
   // The cluster is lost, and another one is made from a backup (EraLedger::Begins).
-  void OnRestored(FencingToken last, const Holders& at_end, const Holders& at_begin);
+  void OnRestored(FencingToken last, const Holders& at_end, const Holders& at_begin,
+                  bool outlasts_all);
   [[nodiscard]] const EraLedger& eras() const { return eras_; }
   // At the end of a run.
   void CheckHistories();

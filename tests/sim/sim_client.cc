@@ -391,6 +391,10 @@ void SimClient::BeginClaim(size_t number) {
     EndTask(number);
     return;
   }
+  // From feature level 7 on, each holder's size holds although the clients disagree.
+  const bool may_disagree =
+      options_.swarm.stored_level == 0 && !options_.swarm.begins_as_version_before();
+  const uint64_t size = may_disagree ? 3 + 2 * (options_.host.value() % 2) : 3;
   LockRequest request;
   const uint64_t first = random_.Below(kNames);
   const uint64_t count = random_.Chance(1, 2) ? 1 : random_.Between(2, kNames);
@@ -399,7 +403,7 @@ void SimClient::BeginClaim(size_t number) {
     // One of them is a semaphore.
     if (name == 0) {
       request.claims.push_back(
-          {absl::StrCat("kind-", name), LockMode::kPermits, random_.Between(1, 3), 3});
+          {absl::StrCat("kind-", name), LockMode::kPermits, random_.Between(1, 3), size});
     } else {
       request.claims.push_back(
           {absl::StrCat("kind-", name), kModes[random_.Below(kModes.size())], 0, 0});

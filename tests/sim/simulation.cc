@@ -505,7 +505,9 @@ void Simulation::Restore() {
 void Simulation::BeginEra(const Backup& backup) {
   const LogChecker& last = log();
   auto next = std::make_unique<LogChecker>(*logs_.at(backup.era), backup.base.index, last);
-  client_checks_.OnRestored(last.last_token(), last.owners(), next->owners());
+  const int64_t known_ms = next->reference().tables().restore_delay.longest_ttl_ms;
+  client_checks_.OnRestored(last.last_token(), last.owners(), next->owners(),
+                            known_ms >= std::max(swarm_.ttl_ms, swarm_.simple_ttl_ms));
   ledgers_.push_back(std::make_unique<Ledgers>(*ledgers_.at(backup.era), Founders(), next->base()));
   logs_.push_back(std::move(next));
   if (watcher_ != nullptr) watcher_->OnRestored();

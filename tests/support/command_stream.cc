@@ -24,8 +24,9 @@ std::string NonceOf(uint64_t number) {
   return nonce;
 }
 
-constexpr int64_t kAroundHoldEndKeptMs[] = {kHoldEndKeptBelowLevel5Ms, kHoldEndKeptMs,
-                                            kHoldEndKeptBelowLevel5Ms - 1, kHoldEndKeptMs - 1};
+constexpr int64_t kAroundHoldEndKeptMs[] = {kHoldEndKeptBelowLevel5Ms, kHoldEndKeptBelowLevel7Ms,
+                                            kHoldEndKeptBelowLevel5Ms - 1,
+                                            kHoldEndKeptBelowLevel7Ms - 1};
 
 }  // namespace
 
@@ -191,7 +192,8 @@ Mutation CommandStream::Head(Client& client) {
 Command CommandStream::SomeCommand() {
   ++started_;
   if (started_ == 1 && !OneIn(8)) return SetSettings{SomeSettings()};
-  if (started_ == 2 && !OneIn(4)) return SetFeatureLevel{OneIn(4) ? 2 : kFeatureLevelMax};
+  if (started_ == 2 && !OneIn(4))
+    return SetFeatureLevel{OneIn(4) ? 2 : kFeatureLevelMax - (OneIn(3) ? 1 : 0)};
   const auto alive = std::count_if(clients_.begin(), clients_.end(),
                                    [](const Client& client) { return !client.is_over; });
   if (clients_.empty() || (alive < 2 && !OneIn(4))) return OpenCommand();
@@ -301,6 +303,7 @@ Command CommandStream::UnlockCommand() {
   Unlock unlock;
   unlock.name = SomeName();
   unlock.is_now = OneIn(3);
+  if (OneIn(12)) return Unlock{"", FencingToken(choose_(60)), !OneIn(8), "", ""};
   const Client& client = SomeClient();
   if (client.tokens.empty() || OneIn(2)) return unlock;
   const auto& [name, token] = client.tokens[choose_(client.tokens.size())];

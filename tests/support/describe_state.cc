@@ -343,7 +343,8 @@ std::string Text(const HoldView& h) {
   return StrCat(Name(h.state), " by s", h.session.value(), " ", EscapeName(h.owner_id), " token ",
                 h.token.value(), " ", Name(h.mode), " ", h.permits, " of ", h.of, " since ",
                 h.granted_wall.value(), " until ", h.expiration_wall.value(), " value ",
-                EscapeName(h.value), h.is_revoked ? " revoked" : "");
+                EscapeName(h.value), h.is_revoked ? " revoked" : "",
+                h.is_lock_delay ? " lock-delay" : "");
 }
 
 std::string Text(const AcquireDone& e) {
@@ -381,6 +382,9 @@ std::string Describe(const LockView& lock) {
                             lock.is_delayed ? " and delayed" : "", ", holds ", lock.holds,
                             " waiters ", lock.waiters, " after ", ToString(lock.previous), ": ",
                             Text(static_cast<const HoldView&>(lock)));
+  if (!lock.restore_delay_until.is_zero()) {
+    StrAppend(&text, "; restore until ", lock.restore_delay_until.value());
+  }
   for (const HoldView& other : lock.others) StrAppend(&text, "; ", Text(other));
   return text;
 }

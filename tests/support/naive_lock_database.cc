@@ -280,7 +280,14 @@ CommandResult NaiveLockDatabase::Do(const OpenSession& command) {
   result.session = session.id;
   result.epoch = session.epoch;
   sessions_.emplace(session.id, std::move(session));
+  NoteTtls();
   return Gives(result);
+}
+
+void NaiveLockDatabase::NoteTtls() {
+  for (const auto& [id, session] : sessions_) {
+    if (feature_level_ >= 7) longest_ttl_ms_ = std::max(longest_ttl_ms_, session.ttl_ms);
+  }
 }
 
 void NaiveLockDatabase::EvictEndedSession() {
@@ -500,6 +507,7 @@ CommandResult NaiveLockDatabase::Do(const Bootstrap& command) {
   if (!cluster_id_.is_zero()) return Refused(Refusal::kInvalid);
   cluster_id_ = command.cluster_id;
   feature_level_ = command.feature_level;
+  NoteTtls();
   settings_ = command.settings;
   members_ = command.members;
   for (const Member& member : members_) last_node_id_ = std::max(last_node_id_, member.node_id);
@@ -511,29 +519,30 @@ CommandResult NaiveLockDatabase::Do(const Refound& command) {
                               command.bootstrap.feature_level >= feature_level_ &&
                               cluster_id_.is_zero();
   if (!goes_on_higher) return Refused(Refusal::kInvalid);
+  Do(command.bootstrap);
+  if (longest_ttl_ms_ > 0) {
+    restore_until_ = After(longest_ttl_ms_);
+    restore_token_ = counter_;
+  }
   counter_ = command.numbers_from;
-  return Do(command.bootstrap);
+  return Gives(Done{});
 }
 
 // An end whose clean-up is put off is the lock-delay.
 void NaiveLockDatabase::PrepareRefounding() {
-  int64_t longest_ttl_ms = 0;
+  int64_t longest_ttl_ms = longest_ttl_ms_;
   for (const auto& [id, session] : sessions_) {
     longest_ttl_ms = std::max(longest_ttl_ms, session.ttl_ms);
   }
   std::erase_if(requests_, [](const auto& r) { return r.second.waits(); });
-  std::set<SessionId> forgotten;
   for (auto& [id, session] : sessions_) {
     if (session.end_is_done) continue;
     if (!session.end_deadline) session.kept_until = time_ + kEndedSessionKeptMs;
     session.end_reason = SessionEndReason::kRefounded;
     session.end_deadline = After(longest_ttl_ms);
-    session.end_is_done = AcquiresOf(id).empty();
+    session.end_is_done = AcquiresOf(id).empty() && !session.replies.empty();
     if (session.end_is_done && feature_level_ >= 3) session.outcomes.clear();
-    const bool remembers = !session.replies.empty() || !session.outcomes.empty();
-    if (session.end_is_done && !remembers) forgotten.insert(id);
   }
-  for (const SessionId id : forgotten) sessions_.erase(id);
   cluster_id_ = ClusterId(0);
   members_.clear();
   last_node_id_ = NodeId(0);
@@ -599,6 +608,7 @@ CommandResult NaiveLockDatabase::Do(const SetSettings& command) {
 CommandResult NaiveLockDatabase::Do(const SetFeatureLevel& command) {
   if (command.feature_level < feature_level_) return Refused(Refusal::kInvalid);
   feature_level_ = command.feature_level;
+  NoteTtls();
   return Gives(Done{});
 }
 

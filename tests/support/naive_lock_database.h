@@ -136,6 +136,7 @@ class NaiveLockDatabase {
     bool is_revoked = false;
     ClusterTime closed_until;
     std::optional<std::string> delayed_by;  // the principal whose quota it counts towards
+    std::string delayed_owner;
 
     [[nodiscard]] bool awaits_mark() const {
       return state == State::kHolds && wants_notice && !is_wanted;
@@ -147,11 +148,12 @@ class NaiveLockDatabase {
     // What it has taken of this name; nullptr: nothing.
     [[nodiscard]] const Claim* ClaimTaken(const std::string& name) const;
   };
-  // How the last exclusive hold of a name has ended.
+  // How the last writer's hold of a name has ended.
   struct PastEnd {
     uint64_t number = 0;  // in the order in which they were remembered
     HoldEnd end = HoldEnd::kReleased;
     ClusterTime when;
+    bool was_exclusive = true;
   };
   // Something with a deadline. Ids are unique over all kinds.
   struct Due {
@@ -229,8 +231,8 @@ class NaiveLockDatabase {
   [[nodiscard]] LimitKind ValueLimit(SessionId session, uint64_t more, uint64_t less) const;
 
   // Whether a request that waits at this position, or comes now, can take a name.
-  [[nodiscard]] bool CanTake(const Claim& claim, uint64_t position) const;
-  [[nodiscard]] bool FitsHolds(const Claim& claim, const Request* except) const;
+  [[nodiscard]] bool CanTake(SessionId session, const Claim& claim, uint64_t position) const;
+  [[nodiscard]] bool FitsHolds(SessionId session, const Claim& claim, const Request* except) const;
   // How many of its names it can take now, one after the other.
   [[nodiscard]] uint64_t CountTakeable(const Request& request) const;
   [[nodiscard]] bool CanGoOn(const Request& request) const;
@@ -261,12 +263,12 @@ class NaiveLockDatabase {
                                                         const Request& start) const;
   [[nodiscard]] bool WaitsForItself(const Request& request) const;
 
-  [[nodiscard]] bool IsInTheWay(const Request& hold, const Claim& claim) const;
+  [[nodiscard]] bool IsInTheWay(const Request& hold, SessionId session, const Claim& claim) const;
   [[nodiscard]] bool IsWaitedForAt(const Request& hold, const std::string& name) const;
   [[nodiscard]] bool IsDueForMark(const Request& hold) const;
   // False: there is none.
   bool MarkFirst(const std::function<bool(const Request&, const std::string&)>& is_wanted_at);
-  void MarkForTry(const Claim& claim, const Request* converted);
+  void MarkForTry(SessionId session, const Claim& claim, const Request* converted);
   void MarkForWaiters();
   void RememberEnd(const Request& hold, HoldEnd end, bool is_unused);
   void ForgetOldEnds();
@@ -279,6 +281,9 @@ class NaiveLockDatabase {
   // Returns the number of names that the request took.
   uint64_t LookAt(Request& request);
   void LookAtWithinBudget(Request& request);
+  [[nodiscard]] AcquireResult TimedOut(const Request& request) const;
+  [[nodiscard]] bool IsRestoring() const { return time_ < restore_until_; }
+  void NoteTtls();
   // The outcome of one that has waited.
   void Tell(const Request& request, const AcquireResult& outcome);
   void Finish(const Request& request, const AcquireResult& outcome);
@@ -300,6 +305,9 @@ class NaiveLockDatabase {
   WallTime wall_time_;
   uint64_t counter_ = 0;
   uint64_t open_index_ = 1;
+  int64_t longest_ttl_ms_ = 0;  // of the sessions that existed at feature level 7
+  ClusterTime restore_until_;
+  uint64_t restore_token_ = 0;
   ClusterId cluster_id_;
   uint32_t feature_level_ = 1;
   Settings settings_;
@@ -313,7 +321,7 @@ class NaiveLockDatabase {
 
   std::map<SessionId, Session> sessions_;
   std::map<RequestId, Request> requests_;
-  std::map<std::string, PastEnd> past_ends_;  // of exclusive holds, by name
+  std::map<std::string, PastEnd> past_ends_;  // by name
   uint64_t past_ends_count_ = 0;
   ClusterTime past_ends_unknown_until_;  // one that is forgotten ended less than an hour before
   std::set<std::string> fresh_;          // within one command or one step of clean-up

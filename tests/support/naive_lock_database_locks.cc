@@ -153,7 +153,8 @@ AcquireResult NaiveLockDatabase::Execute(Session& session, const Acquire& comman
   LimitKind limit = LimitKind::kNone;
   if (must_wait) {
     if (command.wait_ms == 0) {
-      MarkForTry(request.claims[names], nullptr);
+      if (IsRestoring()) return Outcome(AcquireOutcomeKind::kLimit, LimitKind::kRestoreDelay);
+      MarkForTry(session.id, request.claims[names], nullptr);
       return Outcome(AcquireOutcomeKind::kBusy);
     }
     request.is_absent = session.is_absent;
@@ -249,41 +250,46 @@ ReconcileResult NaiveLockDatabase::Execute(Session& session, const Reconcile& co
 
 // ---- Taking names
 
-bool NaiveLockDatabase::FitsHolds(const Claim& claim, const Request* except) const {
+bool NaiveLockDatabase::FitsHolds(SessionId session, const Claim& claim,
+                                  const Request* except) const {
   uint64_t permits = claim.permits;
+  uint64_t size = claim.of;
   for (const auto& [id, other] : requests_) {
     const Claim* const taken = other.ClaimTaken(claim.name);
     if (taken == nullptr || &other == except) continue;
     if (!AreCompatible(taken->mode, claim.mode)) return false;
     permits += taken->permits;
+    if (feature_level_ >= 7 && other.session != session) size = std::min(size, taken->of);
   }
-  return claim.mode != LockMode::kPermits || permits <= claim.of;
+  return claim.mode != LockMode::kPermits || permits <= size;
 }
 
-bool NaiveLockDatabase::CanTake(const Claim& claim, uint64_t position) const {
+bool NaiveLockDatabase::CanTake(SessionId session, const Claim& claim, uint64_t position) const {
   const bool must_wait = std::any_of(requests_.begin(), requests_.end(), [&](const auto& r) {
     const Request& other = r.second;
     return other.waits() && !other.is_absent && other.next().name == claim.name &&
            (other.is_conversion() || other.position < position) && Conflict(other.next(), claim);
   });
-  return !must_wait && FitsHolds(claim, nullptr);
+  return !must_wait && !IsRestoring() && FitsHolds(session, claim, nullptr);
 }
 
 bool NaiveLockDatabase::CanGoOn(const Request& request) const {
-  if (!request.waits() || request.is_absent) return false;
+  if (!request.waits() || request.is_absent || IsRestoring()) return false;
   if (request.is_conversion()) {
-    return FitsHolds(request.next(), &requests_.at({request.session, request.converts}));
+    return FitsHolds(request.session, request.next(),
+                     &requests_.at({request.session, request.converts}));
   }
   const Request* const conversion = ConversionAt(request.next().name);
   return (conversion == nullptr || !CanGoOn(*conversion)) &&
-         CanTake(request.next(), request.position);
+         CanTake(request.session, request.next(), request.position);
 }
 
 uint64_t NaiveLockDatabase::CountTakeable(const Request& request) const {
   uint64_t names = 0;
   for (size_t i = request.taken.size(); i < request.claims.size(); ++i) {
     // It has waited only for the first of them.
-    if (!CanTake(request.claims[i], names == 0 ? request.position : kNewRequest)) break;
+    if (!CanTake(request.session, request.claims[i], names == 0 ? request.position : kNewRequest))
+      break;
     ++names;
   }
   return names;
@@ -352,6 +358,7 @@ void NaiveLockDatabase::EndHold(const Request& request, HoldEnd end, bool is_unu
   closed.closed_until = until;
   closed.value.clear();
   if (feature_level_ >= 3) closed.delayed_by = sessions_.at(closed.session).principal;
+  if (feature_level_ >= 7) closed.delayed_owner = OwnerOf(closed.session);
 }
 
 void NaiveLockDatabase::Remove(const Request& request) {
@@ -397,7 +404,7 @@ uint64_t NaiveLockDatabase::LookAt(Request& request) {
     return 0;
   }
   if (IsDead(request.wait_deadline)) {
-    Finish(request, Outcome(AcquireOutcomeKind::kTimedOut));
+    Finish(request, TimedOut(request));
     return 0;
   }
   if (request.is_conversion() &&
@@ -430,6 +437,11 @@ uint64_t NaiveLockDatabase::LookAt(Request& request) {
   return names;
 }
 
+AcquireResult NaiveLockDatabase::TimedOut(const Request& request) const {
+  if (request.wait_deadline >= restore_until_) return Outcome(AcquireOutcomeKind::kTimedOut);
+  return Outcome(AcquireOutcomeKind::kLimit, LimitKind::kRestoreDelay);
+}
+
 void NaiveLockDatabase::Tell(const Request& request, const AcquireResult& outcome) {
   Session& session = sessions_.at(request.session);
   session.outcomes[request.acquire] = outcome;
@@ -445,8 +457,7 @@ void NaiveLockDatabase::Finish(const Request& request, const AcquireResult& outc
 
 AcquireResult NaiveLockDatabase::CancelWaiter(const Request& request) {
   const AcquireResult outcome =
-      Outcome(IsDead(request.wait_deadline) ? AcquireOutcomeKind::kTimedOut
-                                            : AcquireOutcomeKind::kCancelled);
+      IsDead(request.wait_deadline) ? TimedOut(request) : Outcome(AcquireOutcomeKind::kCancelled);
   Finish(request, outcome);
   return outcome;
 }

@@ -18,6 +18,10 @@ bool BecomesNoStricter(LockMode from, LockMode to) {
   });
 }
 
+bool IsSole(const Claim& claim) {
+  return claim.mode == LockMode::kExclusive || (claim.permits > 0 && claim.permits == claim.of);
+}
+
 }  // namespace
 
 // ---- Conversions
@@ -40,13 +44,14 @@ AcquireResult NaiveLockDatabase::Convert(Session& session, const Acquire& comman
 
   const bool another_waits = ConversionAt(command.name) != nullptr;
   const Claim claim{command.name, mode};
-  if (BecomesNoStricter(hold->claims[0].mode, mode) || (!another_waits && FitsHolds(claim, hold))) {
+  if (BecomesNoStricter(hold->claims[0].mode, mode) ||
+      (!another_waits && FitsHolds(session.id, claim, hold))) {
     fresh_.insert(command.name);
     EndConversionOf(*hold);
     return Granted(ConvertHold(*hold, command.mutation.sequence, mode).grant);
   }
   if (command.wait_ms == 0) {
-    MarkForTry(claim, hold);
+    MarkForTry(session.id, claim, hold);
     return Outcome(AcquireOutcomeKind::kBusy);
   }
   if (another_waits) return Outcome(AcquireOutcomeKind::kDeadlock);
@@ -107,10 +112,12 @@ void NaiveLockDatabase::EndConversionOf(const Request& hold) {
 
 // ---- Wanted
 
-bool NaiveLockDatabase::IsInTheWay(const Request& hold, const Claim& claim) const {
+bool NaiveLockDatabase::IsInTheWay(const Request& hold, SessionId session,
+                                   const Claim& claim) const {
   const Claim* const taken = hold.ClaimTaken(claim.name);
-  return taken != nullptr && (!AreCompatible(taken->mode, claim.mode) ||
-                              (claim.mode == LockMode::kPermits && !FitsHolds(claim, nullptr)));
+  return taken != nullptr &&
+         (!AreCompatible(taken->mode, claim.mode) ||
+          (claim.mode == LockMode::kPermits && !FitsHolds(session, claim, nullptr)));
 }
 
 bool NaiveLockDatabase::IsWaitedForAt(const Request& hold, const std::string& name) const {
@@ -119,12 +126,13 @@ bool NaiveLockDatabase::IsWaitedForAt(const Request& hold, const std::string& na
     if (!other.waits() || other.is_absent || other.next().name != name) continue;
     if (other.session == hold.session && other.converts == hold.acquire) continue;
     if (other.next().mode != LockMode::kPermits) {
-      if (IsInTheWay(hold, other.next())) return true;
+      if (IsInTheWay(hold, other.session, other.next())) return true;
     } else if (first_for_permits == nullptr || other.position < first_for_permits->position) {
       first_for_permits = &other;
     }
   }
-  return first_for_permits != nullptr && IsInTheWay(hold, first_for_permits->next());
+  return first_for_permits != nullptr &&
+         IsInTheWay(hold, first_for_permits->session, first_for_permits->next());
 }
 
 bool NaiveLockDatabase::IsDueForMark(const Request& hold) const {
@@ -153,9 +161,10 @@ bool NaiveLockDatabase::MarkFirst(
   return true;
 }
 
-void NaiveLockDatabase::MarkForTry(const Claim& claim, const Request* converted) {
+void NaiveLockDatabase::MarkForTry(SessionId session, const Claim& claim,
+                                   const Request* converted) {
   const auto is_wanted_at = [&](const Request& hold, const std::string& name) {
-    return &hold != converted && name == claim.name && IsInTheWay(hold, claim);
+    return &hold != converted && name == claim.name && IsInTheWay(hold, session, claim);
   };
   while (MarkFirst(is_wanted_at) && mark_budget_ > 0) {
   }
@@ -171,14 +180,19 @@ void NaiveLockDatabase::MarkForWaiters() {
 void NaiveLockDatabase::RememberEnd(const Request& hold, HoldEnd end, bool is_unused) {
   if (feature_level_ < kLevelOfEnds) return;
   const bool is_cut_off = sessions_.at(hold.session).end_reason == SessionEndReason::kCutOff;
-  if (end == HoldEnd::kReleased && is_cut_off) end = HoldEnd::kUnknown;
+  const bool is_released = end == HoldEnd::kReleased;
   for (const Claim& claim : hold.claims) {
-    if (claim.mode != LockMode::kExclusive) continue;
-    if (end != HoldEnd::kReleased) {
-      past_ends_[claim.name] = {++past_ends_count_, end, time_};
-    } else if (!is_unused) {
-      past_ends_.erase(claim.name);
-    }
+    const bool is_exclusive = claim.mode == LockMode::kExclusive;
+    const bool is_sibling = claim.mode == LockMode::kPermits ||
+                            claim.mode == LockMode::kIntentExclusive ||
+                            claim.mode == LockMode::kSharedIntentExclusive;
+    if (!is_exclusive && !(is_sibling && feature_level_ >= 7)) continue;
+    if (is_released && !is_unused && IsSole(claim)) past_ends_.erase(claim.name);
+    if (is_released && !is_cut_off) continue;
+    const auto earlier = past_ends_.find(claim.name);
+    if (is_sibling && earlier != past_ends_.end() && earlier->second.was_exclusive) continue;
+    past_ends_[claim.name] = {++past_ends_count_, is_released ? HoldEnd::kUnknown : end, time_,
+                              is_exclusive};
   }
   while (past_ends_.size() > kHoldEndsMax) {
     const auto oldest = std::min_element(
@@ -190,6 +204,7 @@ void NaiveLockDatabase::RememberEnd(const Request& hold, HoldEnd end, bool is_un
 }
 
 void NaiveLockDatabase::ForgetOldEnds() {
+  if (feature_level_ >= 7) return;
   const int64_t hours = feature_level_ >= 5 ? 31 * 24 : 1;
   std::erase_if(past_ends_,
                 [&](const auto& e) { return e.second.when + hours * 3'600'000 <= time_; });
@@ -199,7 +214,7 @@ HoldEnd NaiveLockDatabase::PreviousEnd(const std::vector<Claim>& claims) const {
   PastEnd last;
   for (const Claim& claim : claims) {
     const auto it = past_ends_.find(claim.name);
-    if (it == past_ends_.end()) continue;
+    if (it == past_ends_.end() || (!it->second.was_exclusive && !IsSole(claim))) continue;
     if (it->second.number > last.number) last = it->second;
   }
   if (last.number == 0 && time_ < past_ends_unknown_until_) return HoldEnd::kUnknown;
@@ -214,6 +229,11 @@ CommandResult NaiveLockDatabase::Do(const Unlock& command) {
     result.value = UnlockResult{kind, free_at};
     return result;
   };
+  if (command.name.empty()) {
+    if (command.token.value() < restore_token_) return gives(UnlockResult::Kind::kNotHeld);
+    restore_until_ = std::min(restore_until_, time_);
+    return gives(UnlockResult::Kind::kFreed);
+  }
   std::vector<Request*> holds;
   for (auto& [id, request] : requests_) {
     if (request.ClaimTaken(command.name) == nullptr) continue;

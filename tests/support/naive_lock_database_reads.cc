@@ -26,6 +26,8 @@ HoldView NaiveLockDatabase::ViewOf(const std::string& name, const Request& reque
   if (request.state == Request::State::kIsClosed) {
     view.state = HoldState::kClosed;
     end = request.closed_until;
+    view.is_lock_delay = end != request.grant.granted_at + request.at_least_ms;
+    if (view.owner_id.empty()) view.owner_id = request.delayed_owner;
   } else {
     const Session& session = sessions_.at(request.session);
     end = session.end_deadline ? *session.end_deadline : session.Deadline();
@@ -59,6 +61,7 @@ LockView NaiveLockDatabase::GetLock(const std::string& name) const {
   view.name = name;
   view.previous = PreviousEnd({Claim{name}});
   view.waiters = waiters;
+  if (IsRestoring()) view.restore_delay_until = wall_time_ + (restore_until_ - time_);
   if (holds.empty()) return view;
   static_cast<HoldView&>(view) = holds.begin()->second;
   view.held = true;
@@ -108,6 +111,7 @@ std::vector<LockView> NaiveLockDatabase::Locks(const std::string& prefix) const 
     LockView& view = views.emplace_back(GetLock(name));
     view.others.clear();
     view.value.clear();
+    view.restore_delay_until = WallTime();
   }
   return views;
 }
@@ -188,7 +192,7 @@ bool NaiveLockDatabase::HasBacklog() const {
 }
 
 ClusterTime NaiveLockDatabase::NextDeadline() const {
-  ClusterTime next = kNeverCluster;
+  ClusterTime next = IsRestoring() ? restore_until_ : kNeverCluster;
   for (const Due& due : AllDeadlines()) next = std::min(next, due.deadline);
   return next;
 }

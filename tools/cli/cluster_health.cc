@@ -122,6 +122,7 @@ std::string Health::ToString() const {
     absl::StrAppend(&line, "; ", EscapeName(one.problem.code), " on node ", one.node_id, " (",
                     EscapeName(one.problem.message), ")");
   }
+  for (const std::string& notice : notices) absl::StrAppend(&line, "; ", EscapeName(notice));
   return line;
 }
 
@@ -165,6 +166,7 @@ Health HealthOf(const std::vector<NodeReport>& reports, const absl::Status& read
   const std::string count =
       absl::StrCat(", ", voters - health.missing.size(), " of ", voters, " voters are up");
   health.leader_id = best->leader_id;
+  health.notices = best->notices;
   for (ReportedProblem& one : health.problems) {
     one.is_in_verdict = Is(one.problem, "member_down")
                             ? AreAllDownMembersMissing(*best, health)

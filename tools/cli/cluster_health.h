@@ -45,6 +45,8 @@ struct Health {
   std::string verdict;           // A summary that does not list the missing voters.
   std::vector<Missing> missing;  // Voters that did not reply or know no leader.
   std::vector<ReportedProblem> problems{};
+  std::vector<std::string>
+      notices{};           // of the leader, such as a raise that is due; they fail no check
   bool is_strict = false;  // Missing voters and problems also count as unhealthy.
 
   [[nodiscard]] bool is_healthy() const {

@@ -130,6 +130,13 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: the leader {{ $labels.instance }} cannot grant locks ({{ $labels.code }})"
           runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-disk-is-full-or-failing
+      - alert: LockdRestoreDelay
+        expr: max by (job, namespace, cluster) (lockd_problem{code="restore_delay"}) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: the restored cluster grants no locks yet; lockctl health names the command that ends the delay"
+          runbook_url: file:///usr/share/doc/lockd/docs/operations/backups.md#the-delay-after-a-restore
       - alert: LockdNodeUnusable
         expr: lockd_problem{code=~"loading|not_joined|no_leader|no_majority|catching_up|level_too_low"} == 1
         for: 2m

@@ -171,7 +171,7 @@ class DistributedLock {
   // Returns the smallest token among the holds on these names at the time of the grant. Send it
   // with the token if the lock can have several holders (fence_gate.h).
   [[nodiscard]] FencingToken fence_floor() const;
-  // Returns how the previous exclusive hold ended, which shows whether there may be something to
+  // Returns how the previous writer's hold ended, which shows whether there may be something to
   // clean up. With several names, this is the most recent end.
   [[nodiscard]] HoldEnd previous() const;
   // Returns the id for LockRequest::waited_for_by. A conversion changes it.

@@ -217,7 +217,7 @@ enum {
   LOCKD_END_MAX_HOLD = 4,
   LOCKD_END_UNKNOWN = 5  // also if the handle is not valid
 };
-// Returns how the previous exclusive hold ended. After any result except LOCKD_END_RELEASED, its
+// Returns how the previous writer's hold ended. After any result except LOCKD_END_RELEASED, its
 // holder may have left work unfinished.
 LOCKD_MUST_CHECK lockd_end lockd_previous(const lockd_lock* lock);
 

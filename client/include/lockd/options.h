@@ -109,8 +109,8 @@ struct AcquireOptions {
   std::chrono::milliseconds wait = kWaitWithoutLimit;
   std::chrono::milliseconds max_hold{0};  // the server ends the hold after this long; 0: never
   LockMode mode = LockMode::kExclusive;
-  // Requests `permits` of a semaphore that has `of` permits. Setting them implies kPermits. The
-  // lock stores no limit: each request is checked against its own `of`, so give all users the same.
+  // Requests `permits` of a semaphore that has `of` permits. Setting them implies kPermits. If
+  // sessions disagree on `of`, the smallest number among the holders applies.
   uint64_t permits = 0;
   uint64_t of = 0;
   // The lock is not granted again until this long after the grant, even if it is released earlier.

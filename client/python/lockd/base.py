@@ -149,7 +149,7 @@ class BaseLock:
 
     @property
     def previous(self) -> str:
-        """How the last exclusive hold before this grant ended.
+        """How the last writer's hold before this grant ended.
 
         It is one of "released", "expired", "disconnected", "revoked", "max_hold" and "unknown".
         """

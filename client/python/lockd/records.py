@@ -31,7 +31,7 @@ class LockInfo:
     status: str  # "free", "held", or "delayed" by at_least or lock_delay
     holders: tuple[Holder, ...]  # oldest first
     waiters: int
-    previous: str  # how the last exclusive hold ended, as in Lock.previous
+    previous: str  # how the last writer's hold ended, as in Lock.previous
 
 
 @dataclass(frozen=True)

@@ -19,6 +19,9 @@ const STATUS_TONES = /** @type {const} */ ({free: "good", held: "info", delayed:
 /** @param {ExplainedLock} lock @param {number} now */
 function summary(lock, now) {
   const {status, holds, holders, waiters} = lock;
+  if (lock.restore_delay_until) {
+    return [`After a restore, the cluster grants no lock for another ${duration(lock.restore_delay_until - now)}.`];
+  }
   if (status === "free") {
     if (waiters === 0) return ["No client holds this lock or waits for it."];
     const areAbsent = lock.queue.every((waiter) => waiter.is_absent);
@@ -56,7 +59,7 @@ function holdState({state, expiration_time}, now) {
 
 /** @param {ExplainedLock} lock @param {number} now */
 function holdersCard({holders, holds, permits_in_use}, now) {
-  const limit = Math.max(...holders.map((hold) => hold.of ?? 0));
+  const limit = Math.max(permits_in_use ?? 0, Math.min(...holders.map((hold) => hold.of ?? 0)));
   const permits = permits_in_use !== null && limit > 0 && `${count(permits_in_use)} of ${counted(limit, "permit")} in use`;
   return card("Holders", permits,
     permits && h("div", {class: "meter"}, track(permits, [{from: 0, to: permits_in_use / limit, color: "blue"}])),
@@ -73,8 +76,9 @@ function holdersCard({holders, holds, permits_in_use}, now) {
 }
 
 /** @param {Waiter} waiter @param {ExplainedLock} lock */
-function blocker({blocked_by: by, mode: wanted, is_absent}, {holders, holds}) {
+function blocker({blocked_by: by, mode: wanted, is_absent}, {holders, holds, restore_delay_until}) {
   if (is_absent) return ["absent", dim("; it is passed over until its client reconnects")];
+  if (restore_delay_until) return "the delay after a restore";
   if (!by) return dim(holds > holders.length ? "a holder that is not listed" : "nothing; it is about to be granted");
   if (by.position) return [ownerLink(by), dim(`, ahead at position ${by.position}`)];
   if (wanted === "permits" && by.mode === "permits") return ["too few free permits", dim("; the oldest holder is "), ownerLink(by)];
@@ -108,7 +112,7 @@ export async function lockView({name = ""}) {
     h("div", {class: "heading"},
       breadcrumbs(name), heading(shown(name)), marker ? jobBadge(marker.state) : badge(STATUS_TONES[lock.status], lock.status),
       h("p", {}, summary(lock, now),
-        wasLost && ` The last exclusive hold ended without a release: ${holdEnd(lock.previous)}.`,
+        wasLost && ` The last writer's hold ended without a release: ${holdEnd(lock.previous)}.`,
         lock.status === "free" && [" Locks below ", h("a", {href: href("/locks", {prefix})}, shown(prefix)), " are separate."])),
     lock.holders.length > 0 && !marker && holdersCard(lock, now),
     lock.queue.length > 0 && queueCard(lock, spans, now),

@@ -12,6 +12,7 @@
 #include "protocol/base/text.h"
 #include "server/node/health/limit_problems.h"
 #include "server/node/health/slow_disk.h"
+#include "server/state/refounding.h"
 
 namespace lockd::node {
 
@@ -134,6 +135,9 @@ void Health::Fill(pb::StatusReply* status) const {
   steady_.Hold(context_.now, &problems);
   FindLeaderProblems(&problems);
   FindMemberProblems(&problems);
+  if (const state::Tables& tables = context_.database->tables(); tables.is_restore_delayed()) {
+    problems.Set("restore_delay", state::DescribeRestoreDelay(tables.restore_delay, tables.time));
+  }
   if (digests_.states_differ()) {
     problems.Set(
         "states_differ",

@@ -64,6 +64,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"disk_stalled", ProblemEffect::kDegraded},
     {"disk_slow", ProblemEffect::kDegraded},
     {"snapshot_failed", ProblemEffect::kDegraded},
+    {"restore_delay", ProblemEffect::kClusterDegraded},
     {"limit_reached", ProblemEffect::kClusterDegraded},
     {"limit_near", ProblemEffect::kClusterDegraded},
     {"connection_limit_reached", ProblemEffect::kDegraded},

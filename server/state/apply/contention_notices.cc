@@ -55,11 +55,11 @@ HoldSlot ContentionNotices::FirstBlockingWaiter(LockSlot lock) const {
   return FirstUnmarked(lock, [&locks](HoldSlot part) { return locks.IsWaitedFor(part); });
 }
 
-void ContentionNotices::MarkForTry(const Claim& claim, HoldSlot converted) {
+void ContentionNotices::MarkForTry(SessionId session, const Claim& claim, HoldSlot converted) {
   const LockTable& locks = tables_.locks;
   const LockSlot lock = locks.Find(claim.name);
   const auto blocks = [&](HoldSlot part) {
-    return part != converted && locks.IsInTheWay(part, claim.mode, claim.permits, claim.of);
+    return part != converted && locks.IsInTheWay(part, DemandOf(session, claim));
   };
   do {
     const HoldSlot part = FirstUnmarked(lock, blocks);

@@ -43,7 +43,7 @@ class ContentionNotices {
   // Marks the tracked holds that block `claim`, which belongs to a refused try (an acquire that
   // does not wait). Skips `converted`, the hold that the try would have converted. Stops when the
   // entry's budget is exhausted, but always marks the first such hold.
-  void MarkForTry(const Claim& claim, HoldSlot converted = kNoRecord);
+  void MarkForTry(SessionId session, const Claim& claim, HoldSlot converted = kNoRecord);
   // Marks the tracked holds that block waiters, within the entry's budget. Runs at the end of an
   // entry if has_backlog() is true.
   void MarkForWaiters();

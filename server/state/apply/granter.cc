@@ -11,12 +11,23 @@ namespace lockd::state {
 void Granter::HandOver() {
   std::vector<LockSlot>& freed = context_.freed_locks();
   if (freed.empty() && (backlog_.empty() || context_.grant_budget().is_exhausted())) return;
+  if (tables_.is_restore_delayed()) return EraseUnused();
   // The common case needs no sets, and so no allocation.
   if (freed.size() == 1 && backlog_.empty() && tables_.locks[freed.front()].modes == kNoRecord) {
     HandOverExclusive();
   } else {
     HandOverInPositionOrder(/*dropped=*/false);
   }
+}
+
+void Granter::EraseUnused() {
+  LockTable& locks = tables_.locks;
+  for (const LockSlot lock : context_.freed_locks()) {
+    const bool is_unused = locks.slab().IsLive(lock) && locks[lock].first_hold == kNoRecord &&
+                           locks[lock].waiter_count == 0;
+    if (is_unused) locks.Erase(lock);
+  }
+  context_.freed_locks().clear();
 }
 
 // Whether a lock has ModeCounts differs between replicas, so this must have exactly the effects of
@@ -87,7 +98,17 @@ void Granter::HandOverInPositionOrder(bool dropped) {
 
 // ---- The backlog
 
+void Granter::RebuildBacklog() {
+  backlog_.clear();
+  const SlotSet<LockRecord>& contended = tables_.locks.contended();
+  const uint64_t end = contended.end_index();
+  for (uint64_t at = contended.Next(0, end); at < end; at = contended.Next(at + 1, end)) {
+    AddToBacklog(LockSlot(static_cast<uint32_t>(at)));
+  }
+}
+
 void Granter::AddToBacklog(LockSlot lock) {
+  if (tables_.is_restore_delayed()) return;
   const WaiterSlot next = tables_.locks.NextToTake(lock);
   if (next != kNoRecord) backlog_.emplace(tables_.locks.waiter(next).position, lock);
 }
@@ -146,7 +167,7 @@ std::optional<uint64_t> Granter::Serve(WaiterSlot slot) {
     waiters_.SetAbsent(slot, true);
     return std::nullopt;
   }
-  const size_t further = tables_.locks.CountOpen(queued.spec.more->also);
+  const size_t further = tables_.locks.CountOpen(queued.session, queued.spec.more->also);
   const LimitKind limit = HoldLimit(tables_, queued.session_slot, 1 + further);
   if (limit != LimitKind::kNone) {
     waiters_.Finish(slot, OverLimit(limit));

@@ -9,6 +9,8 @@
 // have no holds. The backlog follows from the tables, so snapshots do not contain it. See "Who gets
 // a lock" in docs/internals/state.md for the rules.
 //
+// During a RestoreDelay, no waiter is served, and the backlog is empty.
+//
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_APPLY_GRANTER_H_
 #define LOCKD_SERVER_STATE_APPLY_GRANTER_H_
@@ -41,8 +43,15 @@ class Granter {
   // Drops stale elements from the front of the backlog, which makes has_backlog() exact. Runs at
   // the end of an entry if the backlog is not empty.
   void PruneBacklog();
-  // May only be called when no waiters are left.
-  void ClearBacklog() { backlog_.clear(); }
+  // Visits every lock that has waiters. Call it when a RestoreDelay begins or ends.
+  void RebuildBacklog();
+
+  template <typename Visit>
+  void ForEachInBacklog(Visit visit) const {
+    for (const auto& [position, lock] : backlog_) {
+      if (tables_.locks.slab().IsLive(lock)) visit(lock);
+    }
+  }
 
   [[nodiscard]] bool has_backlog() const { return !backlog_.empty(); }
   [[nodiscard]] bool IsInBacklog(const WaiterRecord& waiter) const {
@@ -50,6 +59,8 @@ class Granter {
   }
 
  private:
+  friend struct LockDatabaseCorruptor;  // tests/server/state/corruptor.h
+
   // The position of a waiter that could take a lock. The waiter may have left since.
   using Candidate = std::pair<uint64_t, LockSlot>;
 
@@ -57,6 +68,8 @@ class Granter {
   // hand-over may remove any number of waiters.
   [[nodiscard]] bool is_bounded() const { return tables_.cluster.feature_level() >= 3; }
 
+  // Erases the freed locks that have neither holds nor waiters, and serves nobody.
+  void EraseUnused();
   // Hands over the only freed lock, which has only seen exclusive requests.
   void HandOverExclusive();
   // `dropped` is true if the locks were freed by the removal of a waiter in this hand-over.

@@ -162,8 +162,8 @@ HoldEnd Holds::PreviousEnd(HoldSlot hold) const {
   const LockTable& locks = tables_.locks;
   HoldEnds::Known last;
   for (HoldSlot part = hold; part != kNoRecord; part = locks.hold(part).next_part) {
-    const LockRecord& lock = locks[locks.hold(part).lock];
-    last = std::max(last, tables_.LastEndOf(lock.name.view()));
+    const HoldRecord& record = locks.hold(part);
+    last = std::max(last, tables_.LastEndOf(locks[record.lock].name.view(), record.is_sole()));
   }
   return last.end;
 }

@@ -54,7 +54,7 @@ class Holds {
   // Adds a hold's value or delay to its principal's usage (`sign` is 1), or subtracts it (-1).
   void CountExtras(const HoldRecord& hold, int64_t sign);
   Grant CompleteGrant(HoldSlot hold);
-  // Returns how the previous exclusive hold of this hold's name ended (hold_ends.h). For several
+  // Returns how the previous writer's hold of this hold's name ended (hold_ends.h). For several
   // names, returns the most recent recorded end.
   [[nodiscard]] HoldEnd PreviousEnd(HoldSlot hold) const;
 

@@ -88,9 +88,10 @@ AcquireResult LockCommands::Execute(SessionSlot session, const Acquire& command)
   }
   const HashedName name = locks.Hash(command.name);
   LockSlot lock = locks.Find(name);
-  const bool is_open =
-      lock == kNoRecord || locks.IsOpenTo(lock, command.spec.mode, more.permits, more.of);
-  const size_t available = is_open ? 1 + locks.CountOpen(more.also) : 0;
+  const SessionId id = command.mutation.session;
+  const bool is_open = !tables_.is_restore_delayed() &&
+                       (lock == kNoRecord || locks.IsOpenTo(lock, DemandOf(id, command.spec)));
+  const size_t available = is_open ? 1 + locks.CountOpen(id, more.also) : 0;
   const size_t names = 1 + more.also.size();
   if (available == names) {
     const LimitKind limit = HoldLimit(tables_, session, names);
@@ -99,10 +100,12 @@ AcquireResult LockCommands::Execute(SessionSlot session, const Acquire& command)
     return Granted(holds_.GrantNames(lock, session, command.mutation.sequence, command.spec));
   }
   if (command.wait_ms == 0) {
+    // kBusy would tell the caller that another one does the work.
+    if (tables_.is_restore_delayed()) return OverLimit(LimitKind::kRestoreDelay);
     if (notices_.tracked_count() > 0) {  // Otherwise, avoid copying the name.
-      notices_.MarkForTry(available == 0
-                              ? Claim{command.name, command.spec.mode, more.permits, more.of}
-                              : more.also[available - 1]);
+      notices_.MarkForTry(id, available == 0
+                                  ? Claim{command.name, command.spec.mode, more.permits, more.of}
+                                  : more.also[available - 1]);
     }
     return NotGranted(AcquireOutcomeKind::kBusy);
   }
@@ -141,7 +144,7 @@ AcquireResult LockCommands::Convert(SessionSlot session, const Acquire& command)
     return granted;
   }
   if (command.wait_ms == 0) {
-    notices_.MarkForTry({command.name, mode}, slot);
+    notices_.MarkForTry(hold.session, {command.name, mode}, slot);
     return NotGranted(AcquireOutcomeKind::kBusy);
   }
   if (another_waits) return NotGranted(AcquireOutcomeKind::kDeadlock);
@@ -228,7 +231,7 @@ CancelResult LockCommands::Execute(SessionSlot session, const Cancel& command) {
   if (live != record.acquires.end() && live->second.is_waiting()) {
     const AcquireResult outcome = waiters_.Cancel(live->second.waiter());
     granter_.HandOver();
-    if (outcome.kind == AcquireOutcomeKind::kTimedOut) return AlreadyFinished(outcome);
+    if (outcome.kind != AcquireOutcomeKind::kCancelled) return AlreadyFinished(outcome);
     LOCKD_REACH(kCancelFindsWaiter);
     return {CancelOutcome::kCancelled, outcome};
   }
@@ -321,6 +324,10 @@ CommandResult LockCommands::Apply(const Unlock& command) {
   const LockTable& locks = tables_.locks;
   CommandResult result;
   UnlockResult& unlocked = result.value.emplace<UnlockResult>();
+  if (command.name.empty()) {
+    if (EndRestoreDelay(command.token)) unlocked.kind = UnlockResult::Kind::kFreed;
+    return result;
+  }
   const LockSlot lock = locks.Find(command.name);
   if (lock == kNoRecord) return result;
   if (command.token.is_zero() && locks.HoldsOf(lock) > 1) {
@@ -335,6 +342,16 @@ CommandResult LockCommands::Apply(const Unlock& command) {
   unlocked = releaser_.ForceUnlock(hold, command.is_now);
   granter_.HandOver();
   return result;
+}
+
+bool LockCommands::EndRestoreDelay(FencingToken token) {
+  if (token.value() < tables_.restore_delay.token) return false;
+  if (tables_.is_restore_delayed()) {
+    tables_.restore_delay.until = tables_.time;
+    granter_.RebuildBacklog();
+    granter_.HandOver();
+  }
+  return true;
 }
 
 }  // namespace lockd::state

@@ -61,6 +61,9 @@ class LockCommands {
   // `live_acquires`. By omitting them, the client confirms that it knows they have ended.
   void ConfirmRevoked(SessionSlot session, const Reconcile& command);
 
+  // Returns false if `token` is below the one that the restore has printed.
+  bool EndRestoreDelay(FencingToken token);
+
   Tables& tables_;
   ApplyContext& context_;
   ContentionNotices& notices_;

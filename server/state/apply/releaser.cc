@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "absl/container/btree_set.h"
+#include "absl/container/btree_map.h"
 #include "absl/strings/string_view.h"
 #include "protocol/base/reach.h"
 
@@ -115,6 +115,9 @@ uint64_t Releaser::CloseNames(HoldSlot hold, ClusterTime until) {
       extras.delayed_by = principal.empty() ? std::string(kAnonymous) : principal;
       tables_.sessions.CountDelayed(*extras.delayed_by, 1);
     }
+    if (tables_.cluster.feature_level() >= 7) {
+      extras.delayed_owner = tables_.sessions[record.session_slot].owner_id;
+    }
     extras.wants_notice = false;
     extras.is_wanted = false;
     tables_.sessions.CountHolds(record.session_slot, -1);
@@ -136,27 +139,24 @@ uint64_t Releaser::OpenNames(HoldSlot hold) {
 void Releaser::RecordEnd(HoldSlot hold, HoldEnd end) {
   if (tables_.cluster.feature_level() < 2) return;
   const LockTable& locks = tables_.locks;
-  const auto record = [&](absl::string_view name) {
+  const auto name_of = [&](const HoldRecord& part) { return locks[part.lock].name.view(); };
+  const auto record = [&](const HoldRecord& part) {
+    const bool is_sibling = part.spec.mode != LockMode::kExclusive;
+    if (is_sibling && tables_.cluster.feature_level() < 7) return;
     if (end == HoldEnd::kReleased) {
-      tables_.hold_ends.Forget(name);
-    } else if (tables_.hold_ends.Remember(name, end, tables_.time)) {
+      if (part.is_sole()) tables_.hold_ends.Forget(name_of(part));
+    } else if (Writes(part.spec.mode) &&
+               tables_.hold_ends.Remember(name_of(part), end, tables_.time, is_sibling)) {
       context_.CountEvictedHoldEnd();
     }
   };
-  const auto name_of = [&](HoldSlot part) { return locks[locks.hold(part).lock].name.view(); };
-  const auto is_exclusive = [&](HoldSlot part) {
-    return locks.hold(part).spec.mode == LockMode::kExclusive;
-  };
-  if (locks.hold(hold).next_part == kNoRecord) {
-    if (is_exclusive(hold)) record(name_of(hold));
-    return;
-  }
+  if (locks.hold(hold).next_part == kNoRecord) return record(locks.hold(hold));
   // The order of the parts differs between replicas, so sort the names.
-  absl::btree_set<absl::string_view> names;
+  absl::btree_map<absl::string_view, HoldSlot> parts;
   for (HoldSlot part = hold; part != kNoRecord; part = locks.hold(part).next_part) {
-    if (is_exclusive(part)) names.insert(name_of(part));
+    parts.emplace(name_of(locks.hold(part)), part);
   }
-  for (const absl::string_view name : names) record(name);
+  for (const auto& [name, part] : parts) record(locks.hold(part));
 }
 
 }  // namespace lockd::state

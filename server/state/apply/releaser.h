@@ -1,6 +1,6 @@
 // Releaser: ends holds, whether by a release, a deadline or an operator's Unlock.
 //
-// It records how an exclusive hold ended, so that the next holder can be told. While a lock-delay
+// It records how a writer's hold ended, so that the next holder can be told. While a lock-delay
 // or `at_least_ms` applies, the ended hold is delayed (HoldState::kClosed) and keeps blocking its
 // names. Freed locks go to ApplyContext::freed_locks(), and the caller must then call
 // Granter::HandOver.
@@ -50,7 +50,7 @@ class Releaser {
   void Revoke(HoldSlot slot);
   uint64_t CloseNames(HoldSlot hold, ClusterTime until);
   uint64_t OpenNames(HoldSlot hold);
-  // Updates Tables::hold_ends for the exclusive names of a hold. A release clears their records.
+  // Updates Tables::hold_ends for the names of a hold.
   void RecordEnd(HoldSlot hold, HoldEnd end);
 
   Tables& tables_;

@@ -99,6 +99,10 @@ CommandResult SessionLifecycle::Apply(const OpenSession& command) {
     if (evicted != kNoRecord) Forget(evicted);
     slot = sessions.Open(SessionId(tables_.NextNumber()), command, deadline);
     ArmDeadline(slot);
+    if (tables_.cluster.feature_level() >= 7) {
+      int64_t& longest_ms = tables_.restore_delay.longest_ttl_ms;
+      longest_ms = std::max(longest_ms, command.ttl_ms);
+    }
   }
   opened.session = sessions[slot].id;
   opened.epoch = sessions[slot].epoch;
@@ -342,17 +346,23 @@ void SessionLifecycle::Forget(SessionSlot slot) {
 
 // ---- Restoring from a backup
 
+// The full TTL counts, because a session may have been confirmed after the backup.
+int64_t SessionLifecycle::LongestTtlMs() const {
+  const Slab<Session>& slab = tables_.sessions.slab();
+  int64_t longest_ms = tables_.restore_delay.longest_ttl_ms;
+  for (const SessionSlot slot : slab.live_slots())
+    longest_ms = std::max(longest_ms, slab[slot].ttl_ms);
+  return longest_ms;
+}
+
 ClusterTime SessionLifecycle::EndAllForRefounding() {
   const Slab<Session>& slab = tables_.sessions.slab();
-  // The full TTL counts, because a session may have been confirmed after the backup.
-  int64_t ttl_ms_max = 0;
-  for (const SessionSlot slot : slab.live_slots())
-    ttl_ms_max = std::max(ttl_ms_max, slab[slot].ttl_ms);
-  const ClusterTime delayed_until = tables_.LeaseFromNow(ttl_ms_max);
+  const int64_t ttl_ms = LongestTtlMs();
+  const ClusterTime delayed_until = ttl_ms == 0 ? tables_.time : tables_.LeaseFromNow(ttl_ms);
   for (const SessionSlot slot : slab.live_slots()) EndForRefounding(slot, delayed_until);
   // No waiters are left, so HandOver grants nothing. It only erases the locks that were left empty
   // when the waiters' reservations were freed.
-  granter_.ClearBacklog();
+  granter_.RebuildBacklog();
   granter_.HandOver();
   return delayed_until;
 }
@@ -373,7 +383,8 @@ void SessionLifecycle::EndForRefounding(SessionSlot slot, ClusterTime delayed_un
                          tables_.time + kEndedSessionKeptMs);
   }
   tables_.deadlines.Move(session.deadline_handle, delayed_until);
-  if (session.acquires.empty()) Settle(slot);
+  // Settling would forget a session without replies, but Refound may need its TTL.
+  if (session.acquires.empty() && !session.replies.empty()) Settle(slot);
 }
 
 }  // namespace lockd::state

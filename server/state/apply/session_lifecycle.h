@@ -54,9 +54,11 @@ class SessionLifecycle {
   void Discard(SessionId session);
 
   // Ends all sessions and removes all waiters, without events, for a restore from a backup
-  // (refounding.h). Holds remain until the returned time, which is now plus the longest TTL of any
-  // session and the margin for clock drift.
+  // (refounding.h). Holds remain until the returned time, which is now plus LongestTtlMs() and
+  // the margin for clock drift.
   ClusterTime EndAllForRefounding();
+  // Returns the longest TTL that the state knows of. Visits every session.
+  [[nodiscard]] int64_t LongestTtlMs() const;
 
   // Arms the deadline of a session that was just added to the table.
   void ArmDeadline(SessionSlot slot);

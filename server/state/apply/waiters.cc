@@ -33,6 +33,12 @@ LockSlot RewindToFirstName(const LockTable& locks, WaiterRecord* waiter) {
   return locks.Find(claims.front().name);
 }
 
+// A wait that a restore has outlasted fails like a try.
+AcquireResult TimedOut(const Tables& tables, const WaiterRecord& waiter) {
+  return waiter.deadline < tables.restore_delay.until ? OverLimit(LimitKind::kRestoreDelay)
+                                                      : NotGranted(AcquireOutcomeKind::kTimedOut);
+}
+
 }  // namespace
 
 WaiterSlot Waiters::Enqueue(LockSlot lock, WaiterRecord waiter, size_t available) {
@@ -129,15 +135,17 @@ uint64_t Waiters::Finish(WaiterSlot slot, const AcquireResult& outcome,
 }
 
 uint64_t Waiters::Expire(WaiterSlot slot) {
-  if (!tables_.IsLive(tables_.locks.waiter(slot).session_slot)) return Remove(slot);
-  return Finish(slot, NotGranted(AcquireOutcomeKind::kTimedOut));
+  const WaiterRecord& waiter = tables_.locks.waiter(slot);
+  if (!tables_.IsLive(waiter.session_slot)) return Remove(slot);
+  return Finish(slot, TimedOut(tables_, waiter));
 }
 
 AcquireResult Waiters::Cancel(WaiterSlot slot) {
   const WaiterRecord& waiter = tables_.locks.waiter(slot);
   if (waiter.deadline <= tables_.time || !tables_.IsLive(waiter.session_slot)) {
+    const AcquireResult timed_out = TimedOut(tables_, waiter);
     Expire(slot);
-    return NotGranted(AcquireOutcomeKind::kTimedOut);
+    return timed_out;
   }
   const AcquireResult cancelled = NotGranted(AcquireOutcomeKind::kCancelled);
   Finish(slot, cancelled);

@@ -152,7 +152,8 @@ std::string FreeLockHasNoQueue(const LockDatabase& db) {
     const bool may_wait =
         present == kNoRecord
             ? lock.first_waiter != kNoRecord
-            : db.feature_level() >= 3 && db.granter().IsInBacklog(db.locks().waiter(present));
+            : db.tables().is_restore_delayed() ||
+                  (db.feature_level() >= 3 && db.granter().IsInBacklog(db.locks().waiter(present)));
     if (may_wait) return std::string();
     return absl::StrCat(NameOf(lock), " is free and has ", lock.waiter_count, " waiters");
   });
@@ -327,6 +328,15 @@ std::string OpenIndexFromLevelFive(const LockDatabase& db) {
   const uint64_t count = db.tables().unanswered_opens;
   if (count == 0 || db.feature_level() >= 5) return "";
   return absl::StrCat(count, " unanswered opens at feature level ", db.feature_level());
+}
+
+std::string LongestTtlKnown(const LockDatabase& db) {
+  const RestoreDelay& delay = db.tables().restore_delay;
+  if (db.feature_level() < 7) return delay == RestoreDelay{} ? "" : "it is set below level 7";
+  return ForEachSession(db, [&](SessionSlot, const Session& session) {
+    if (session.ttl_ms <= delay.longest_ttl_ms) return std::string();
+    return absl::StrCat("session ", session.id, " has a TTL above ", delay.longest_ttl_ms, " ms");
+  });
 }
 
 std::string RepliesAboveX(const LockDatabase& db) {
@@ -547,6 +557,7 @@ constexpr std::array kInvariants = {
     Invariant{"OwnerKnowsHold", OwnerKnowsHold},
     Invariant{"PartsJoined", PartsJoined},
     Invariant{"ModesCounted", ModesCounted},
+    Invariant{"SizesIndexed", SizesIndexed},
     Invariant{"ConversionJoined", ConversionJoined},
     Invariant{"NobodyForgotten", NobodyForgotten},
     Invariant{"WaiterKnowsAcquire", WaiterKnowsAcquire},
@@ -563,6 +574,7 @@ constexpr std::array kInvariants = {
     Invariant{"TokensUnique", TokensUnique},
     Invariant{"TokensBelowCounter", TokensBelowCounter},
     Invariant{"OpenIndexFromLevelFive", OpenIndexFromLevelFive},
+    Invariant{"LongestTtlKnown", LongestTtlKnown},
     Invariant{"RepliesAboveX", RepliesAboveX},
     Invariant{"RepliesBounded", RepliesBounded},
     Invariant{"OutcomesFinal", OutcomesFinal},

@@ -20,6 +20,7 @@
 //   PartsJoined            the parts of a hold of several names, and what a waiter has reserved,
 //                          belong to it, and to nobody else
 //   ModesCounted           what a lock counts by modes is what there is
+//   SizesIndexed           the index has the smallest sizes that the holds of a semaphore state
 //   ConversionJoined       the request that converts a hold belongs to it, and to nobody else
 //   NobodyForgotten        nobody waits who could be served, unless the entry's budget was used up
 //   WaiterKnowsAcquire     a waiter's session exists and lists it, and the other way round
@@ -42,6 +43,7 @@
 //                          different
 //   TokensBelowCounter     none of them is above the counter, or zero
 //   OpenIndexFromLevelFive below that feature level, no unanswered open has been counted
+//   LongestTtlKnown        from feature level 7 on, no session has a TTL above the RestoreDelay's
 //   RepliesAboveX          remembered replies ascend, above what the client has acknowledged
 //   RepliesBounded         they lie within the window, so their number is bounded
 //   OutcomesFinal          kept outcomes are final

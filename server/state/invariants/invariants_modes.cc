@@ -1,5 +1,7 @@
 // The invariants of locks that can be held in several modes, and of holds of several names.
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 #include "server/state/invariants/invariants_walk.h"
 #include "server/state/lock_modes.h"
@@ -80,6 +82,19 @@ std::string ModesCounted(const LockDatabase& db) {
   });
 }
 
+std::string SizesIndexed(const LockDatabase& db) {
+  if (db.locks().enforces_sizes() != (db.feature_level() >= 7)) return "the level disagrees";
+  return ForEachLock(db, [&](LockSlot id, const LockRecord& lock) {
+    uint64_t smallest = SemaphoreSizes::kNone;
+    for (HoldSlot hold = lock.first_hold; hold != kNoRecord; hold = db.locks().hold(hold).next) {
+      const uint64_t size = db.locks().hold(hold).spec.more->of;
+      if (size != 0) smallest = std::min(smallest, size);
+    }
+    const bool is_exact = db.locks().sizes().SmallestOfOthers(id, SessionId()) == smallest;
+    return is_exact ? std::string() : NameOf(lock) + " has another size";
+  });
+}
+
 std::string ConversionJoined(const LockDatabase& db) {
   uint64_t joined = 0;
   std::string wrong = ForEachLock(db, [&](LockSlot id, const LockRecord& lock) {
@@ -122,6 +137,7 @@ std::string AbsenceFollowsSession(const LockDatabase& db) {
 }
 
 std::string NobodyForgotten(const LockDatabase& db) {
+  if (db.tables().is_restore_delayed()) return "";
   return ForEachLock(db, [&](LockSlot id, const LockRecord& lock) {
     const WaiterSlot next = db.locks().NextToTake(id);
     const bool is_known = next == kNoRecord || db.granter().IsInBacklog(db.locks().waiter(next));

@@ -58,6 +58,7 @@ inline std::string NameOf(const LockDatabase& db, const HoldRecord& hold) {
 // -- invariants_modes.cc --
 [[nodiscard]] std::string PartsJoined(const LockDatabase& db);
 [[nodiscard]] std::string ModesCounted(const LockDatabase& db);
+[[nodiscard]] std::string SizesIndexed(const LockDatabase& db);
 [[nodiscard]] std::string ConversionJoined(const LockDatabase& db);
 [[nodiscard]] std::string AbsenceFollowsSession(const LockDatabase& db);
 [[nodiscard]] std::string NobodyForgotten(const LockDatabase& db);

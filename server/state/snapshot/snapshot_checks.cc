@@ -21,6 +21,8 @@ bool IsHoldSpec(const HoldSpec& spec, uint32_t feature_level) {
   const HoldExtras& more = *spec.more;
   const bool may_have_principal = feature_level >= 3 && more.state == HoldState::kClosed;
   if (more.delayed_by->size() > (may_have_principal ? kPrincipalBytesMax : 0)) return false;
+  const bool may_have_owner = feature_level >= 7 && more.delayed_by;
+  if (more.delayed_owner->size() > (may_have_owner ? kOwnerIdBytesMax : 0)) return false;
   return (feature_level >= 2 || (!spec.more && spec.mode == LockMode::kExclusive)) &&
          IsDuration(spec.max_hold_ms) && IsClaim(spec.mode, more.permits, more.of) &&
          IsDuration(more.at_least_ms) && IsDuration(more.lock_delay_ms) &&
@@ -63,8 +65,8 @@ bool AreOfOneHold(const HoldRecord& a, const HoldRecord& b) {
 
 bool IsKnown(const AcquireResult& r) {
   return IsBetween(r.kind, AcquireOutcomeKind::kQueued, AcquireOutcomeKind::kNoHold) &&
-         IsBetween(r.limit, LimitKind::kNone, LimitKind::kValueBytesQuota) &&
-         IsMode(r.grant.mode) && FindHoldEnd(r.grant.previous) != nullptr;
+         IsBetween(r.limit, LimitKind::kNone, LimitKind::kRestoreDelay) && IsMode(r.grant.mode) &&
+         FindHoldEnd(r.grant.previous) != nullptr;
 }
 bool IsKnown(const ReleaseResult& r) {
   return IsBetween(r.outcome, ReleaseOutcome::kReleased, ReleaseOutcome::kStale);

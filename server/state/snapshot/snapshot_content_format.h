@@ -34,16 +34,18 @@
 //   version 5   feature level 4 or higher: sessions may be unconfirmed
 //   version 6   feature level 5 or higher: the count of unanswered opens, and the end kGivenBack
 //   version 7   feature level 6 or higher: absent sessions and waiters, and the end kCutOff
+//   version 8   feature level 7 or higher: the RestoreDelay, the hold ends of siblings, and the owner
+//               of a delayed hold
 //
 // All integers are little-endian. A number, time or duration has 8 bytes (two's complement; "never"
 // is the largest value), and an enum or flag has 1. A string is a u16 length and the bytes, and a
 // list is a u16 count and the elements. Members are sorted by node id, replies and outcomes by
-// sequence, and waiters by position. The payloads follow; [2] to [7] mark the version that added a
+// sequence, and waiters by position. The payloads follow; [2] to [8] mark the version that added a
 // field. types.h defines the values of the enums.
 //
 //    1 cluster   time, wall time, last number drawn, cluster id, u32 feature level, the first nine
 //                Settings in order, [2] highest node id ever given, [4] modern_principals,
-//                [6] the number of opens with follows_unanswered
+//                [6] the number of opens with follows_unanswered, [8] the RestoreDelay in order
 //   10 policy    [3] lists of rules (who, verbs, names), quotas (who, sessions, locks, waiters) and
 //                access tokens (principal, hash); policy version; list of used file hashes;
 //                [4] unless it is empty, a list of quota limits (position of the quota,
@@ -59,8 +61,8 @@
 //    4 reply     sequence, enum ReplyKind, then for an acquire a result; for a release or set-value
 //                an enum; for a cancel an enum and a result; for a reconcile cancelled, released
 //    5 outcome   acquire id, result
-//    9 hold end  [3] name, enum HoldEnd, time; in the order of recording. A first record with an
-//                empty name stands for the newest one that was evicted for lack of room
+//    9 hold end  [3] name, enum HoldEnd, time, [8] flag sibling; in the order of recording. A first
+//                record with an empty name stands for the newest one that was evicted for lack of room
 //    6 lock      name, session, acquire id, token, time and wall time of the grant, spec
 //   13 free lock [4] name of a lock without holds; at least one waiter follows
 //    7 waiter    session, acquire id, position, deadline, [3] time of joining this queue,
@@ -70,7 +72,8 @@
 //   result       enum kind, enum limit, token, enum mode, fence floor, time of the grant, hold
 //                deadline, waiters before, [3] enum previous, [3] flag wanted
 //   spec         maximum hold time, enum mode, and then the fields of HoldExtras in order, unless
-//                all of them are zero or empty; [4] delayed_by is there only if it is set
+//                all of them are zero or empty; [4] delayed_by and [8] delayed_owner are there only
+//                if they are set
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_SNAPSHOT_SNAPSHOT_CONTENT_FORMAT_H_
@@ -96,7 +99,7 @@
 namespace lockd::state {
 
 inline constexpr absl::string_view kSnapshotMagic = "lockdsnp";
-inline constexpr uint16_t kSnapshotVersion = 7;  // and all before
+inline constexpr uint16_t kSnapshotVersion = 8;  // and all before
 inline constexpr size_t kSnapshotHeadBytes = 8 + 2;
 inline constexpr size_t kRecordHeadBytes = 1 + 2;
 // No record has more: the longest is a waiter that asks for many names, with a value.
@@ -131,6 +134,7 @@ struct ClusterRecord {
   Settings settings;
   NodeId last_node_id;  // version 2; before, that of the last member
   uint64_t unanswered_opens = 0;
+  RestoreDelay restore_delay{};
 };
 
 struct EndRecord {
@@ -155,6 +159,7 @@ void ClusterFields(IO& io, T& c, uint16_t version) {
   if (version >= 2) io.Number(c.last_node_id);
   if (version >= 4) io.Number(c.settings.modern_principals);
   if (version >= 6) io.Number(c.unanswered_opens);
+  if (version >= 8) RestoreDelayFields(io, c.restore_delay);
 }
 
 template <typename IO, typename T>
@@ -231,13 +236,13 @@ enum class ReplyKind : uint8_t {
 };
 static_assert(std::variant_size_v<ReplyValue> == 5);
 
-// How the last exclusive hold of `name` ended, and when; if it is empty: one of a name that is not
-// remembered.
-template <typename IO, typename Name, typename End, typename Time>
-void HoldEndFields(IO& io, Name& name, End& end, Time& at) {
-  io.Bytes(name);
-  io.Enum(end);
-  io.Number(at);
+// `record` is a HoldEnds::Record. An empty name stands for one that is not remembered.
+template <typename IO, typename T>
+void HoldEndFields(IO& io, T& record, uint16_t version) {
+  io.Bytes(record.name);
+  io.Enum(record.end);
+  io.Number(record.at);
+  if (version >= 8) io.Flag(record.is_sibling);
 }
 
 // `name` is an absl::string_view.
@@ -280,11 +285,7 @@ void EndFields(IO& io, T& e) {
 [[nodiscard]] inline uint16_t SnapshotVersionOf(uint32_t feature_level,
                                                 const std::vector<Member>& members,
                                                 NodeId last_node_id) {
-  if (feature_level >= 6) return 7;
-  if (feature_level == 5) return 6;
-  if (feature_level == 4) return 5;
-  if (feature_level == 3) return 4;
-  if (feature_level == 2) return 3;
+  if (feature_level >= 2) return static_cast<uint16_t>(feature_level + 1);
   return AreAsFounded(members, last_node_id) ? 1 : 2;
 }
 

@@ -213,15 +213,20 @@ absl::Status SnapshotLoader::OnCluster(FieldReader& io) {
   const absl::Status settings =
       ValidateCommand(SetSettings{cluster.settings}, cluster.settings, cluster.feature_level);
   if (!settings.ok()) return Damaged(settings.message());
+  const RestoreDelay& delay = cluster.restore_delay;
   if (cluster.feature_level == 0 || cluster.last_number > kNumberMax ||
       cluster.unanswered_opens > kNumberMax || cluster.last_node_id.value() > kNumberMax ||
-      !IsTime(cluster.time, kTimeMax)) {
+      !IsTime(cluster.time, kTimeMax) || !IsDuration(delay.longest_ttl_ms) ||
+      !IsTime(delay.until, cluster.time + ServerDurationMs(delay.longest_ttl_ms)) ||
+      delay.token > cluster.last_number) {
     return Damaged("a number is out of range");
   }
   tables_.time = cluster.time;
   tables_.wall_time = cluster.wall_time;
   tables_.last_number = cluster.last_number;
   tables_.unanswered_opens = cluster.unanswered_opens;
+  tables_.restore_delay = delay;
+  if (cluster.feature_level >= 7) tables_.locks.EnforceSizes();
   tables_.cluster.Restore(cluster.cluster_id, cluster.feature_level, cluster.settings,
                           cluster.last_node_id);
   return absl::OkStatus();
@@ -346,11 +351,12 @@ absl::Status SnapshotLoader::OnOutcome(FieldReader& io) {
 }
 
 absl::Status SnapshotLoader::OnHoldEnd(FieldReader& io) {
-  absl::string_view name;
-  HoldEnd end{};
-  ClusterTime at;
-  HoldEndFields(io, name, end, at);
+  HoldEnds::Record record;
+  HoldEndFields(io, record, version_);
   if (!io.AtEnd()) return Damaged("it cannot be decoded");
+  const absl::string_view name = record.name;
+  const HoldEnd end = record.end;
+  const ClusterTime at = record.at;
   HoldEnds& ends = tables_.hold_ends;
   const ClusterTime last = ends.last_at().value_or(ClusterTime(0));
   if (name.size() > kLockNameBytesMax || FindHoldEnd(end) == nullptr || end == HoldEnd::kReleased ||
@@ -358,14 +364,16 @@ absl::Status SnapshotLoader::OnHoldEnd(FieldReader& io) {
     return Damaged("a number is out of range");
   }
   if (name.empty()) {
-    if (!ends.empty() || end != HoldEnd::kUnknown) return Damaged("it is out of order");
+    if (!ends.empty() || end != HoldEnd::kUnknown || record.is_sibling) {
+      return Damaged("it is out of order");
+    }
     ends.set_lost_at(at);
     return absl::OkStatus();
   }
   if (ends.FindRecord(name) != kNoRecord || ends.slab().live_count() == kHoldEndsMax) {
     return Damaged("a name has ended twice, or too many have");
   }
-  ends.Remember(name, end, at);
+  ends.Remember(name, end, at, record.is_sibling);
   return absl::OkStatus();
 }
 
@@ -381,9 +389,8 @@ SessionSlot SnapshotLoader::FindOwner(SessionId id, Sequence acquire) const {
 bool SnapshotLoader::MayHoldToo(LockSlot lock, const HoldRecord& hold) const {
   const LockTable& locks = tables_.locks;
   // Permits were there when they were given. Others may have asked for another number since.
-  constexpr uint64_t kEnough = ~uint64_t{0};
   return lock == lock_ && locks[lock].first_hold != kNoRecord &&
-         locks.IsOpenTo(lock, hold.spec.mode, 0, kEnough) &&
+         locks.IsOpenTo(lock, {.session = hold.session, .mode = hold.spec.mode}) &&
          locks.FindHold(lock, hold.token) == kNoRecord &&
          locks.hold(LastOfChain(locks.hold_slab(), locks[lock].first_hold)).first_token() <
              hold.first_token();

@@ -38,11 +38,8 @@ auto FieldsOf(Sequence acquire, const KeptOutcome& outcome, uint16_t version) {
   };
 }
 
-auto FieldsOf(absl::string_view name, HoldEnd end, ClusterTime at) {
-  return [name, end, at](FieldWriter& io) { HoldEndFields(io, name, end, at); };
-}
-auto FieldsOf(const HoldEnds::Record& record) {
-  return FieldsOf(record.name, record.end, record.at);
+auto FieldsOf(const HoldEnds::Record& record, uint16_t version) {
+  return [&record, version](FieldWriter& io) { HoldEndFields(io, record, version); };
 }
 
 auto FieldsOf(const LockRecord& lock, const HoldRecord& hold) {
@@ -107,7 +104,8 @@ SnapshotWriter::SnapshotWriter(const ClusterRecord& cluster, const ClusterMetada
     Queue(RecordKind::kMember, [&](FieldWriter& io) { MemberRecordFields(io, member, version_); });
   }
   if (hold_ends->lost_at().has_value()) {
-    AppendRecord(RecordKind::kHoldEnd, FieldsOf("", HoldEnd::kUnknown, *hold_ends->lost_at()),
+    const HoldEnds::Record lost{.name = "", .end = HoldEnd::kUnknown, .at = *hold_ends->lost_at()};
+    AppendRecord(RecordKind::kHoldEnd, FieldsOf(lost, version_),
                  &images_[{RecordKind::kSession, sessions_end_, RecordKind::kHoldEnd, 0}]);
   }
 }
@@ -162,7 +160,7 @@ void SnapshotWriter::BeforeHoldEndGoes(HoldEnds::RecordSlot id) {
   if (id == next_hold_end_) next_hold_end_ = record.next;
   const Place place{RecordKind::kSession, sessions_end_, RecordKind::kHoldEnd, record.number};
   if (record.number > last_hold_end_ || place < at_) return;
-  Save(place, FieldsOf(record));
+  Save(place, FieldsOf(record, version_));
 }
 
 void SnapshotWriter::SaveHold(const HoldRecord& hold) {
@@ -325,7 +323,7 @@ void SnapshotWriter::StepHoldEnd() {
     at_ = {RecordKind::kLock, 0, RecordKind::kLock, 0};
     return;
   }
-  AppendRecord(at_.kind, FieldsOf(*end), &ready_);
+  AppendRecord(at_.kind, FieldsOf(*end, version_), &ready_);
   at_.number = end->number + 1;
   next_hold_end_ = end->next;
 }

@@ -10,35 +10,43 @@ namespace {
 constexpr int kForgottenMax = 1'024;
 
 bool IsOld(const HoldEnds::Record& record, ClusterTime now, uint32_t feature_level) {
-  return record.at + (feature_level >= 5 ? kHoldEndKeptMs : kHoldEndKeptBelowLevel5Ms) <= now;
+  const int64_t kept_ms =
+      feature_level >= 5 ? kHoldEndKeptBelowLevel7Ms : kHoldEndKeptBelowLevel5Ms;
+  return feature_level < 7 && record.at + kept_ms <= now;
 }
 
-Digest DigestOf(absl::string_view name, HoldEnd end, ClusterTime at) {
-  return Hasher(DigestTag::kHoldEnd).Bytes(name).Word(static_cast<uint64_t>(end)).Word(at).Finish();
-}
 Digest DigestOf(const HoldEnds::Record& record) {
-  return DigestOf(record.name, record.end, record.at);
+  return Hasher(record.is_sibling ? DigestTag::kSiblingEnd : DigestTag::kHoldEnd)
+      .Bytes(record.name)
+      .Word(static_cast<uint64_t>(record.end))
+      .Word(record.at)
+      .Finish();
 }
 // Returns the digest of `lost_at_`, which stands for all names without a record.
 Digest DigestOfLost(ClusterTime at) {
-  return DigestOf("", HoldEnd::kUnknown, at);
+  return DigestOf({.name = "", .end = HoldEnd::kUnknown, .at = at});
 }
 
 }  // namespace
 
-HoldEnds::Known HoldEnds::Find(absl::string_view name, ClusterTime now,
-                               uint32_t feature_level) const {
+HoldEnds::Known HoldEnds::Find(absl::string_view name, ClusterTime now, uint32_t feature_level,
+                               bool is_sole) const {
   const RecordSlot id = FindRecord(name);
-  if (id != kNoRecord && !IsOld(records_[id], now, feature_level)) {
+  if (id != kNoRecord && !IsOld(records_[id], now, feature_level) &&
+      (is_sole || !records_[id].is_sibling)) {
     return {records_[id].number, records_[id].end};
   }
   const bool is_certain = !lost_at_.has_value() || *lost_at_ + kHoldEndUnknownMs <= now;
   return {0, is_certain ? HoldEnd::kReleased : HoldEnd::kUnknown};
 }
 
-bool HoldEnds::Remember(absl::string_view name, HoldEnd end, ClusterTime at) {
-  Forget(name);
-  const RecordSlot id = records_.Allocate(Record{std::string(name), end, at, ++last_number_});
+bool HoldEnds::Remember(absl::string_view name, HoldEnd end, ClusterTime at, bool is_sibling) {
+  if (const RecordSlot earlier = FindRecord(name); earlier != kNoRecord) {
+    if (is_sibling && !records_[earlier].is_sibling) return false;
+    Remove(earlier);
+  }
+  const RecordSlot id =
+      records_.Allocate(Record{std::string(name), end, at, is_sibling, ++last_number_});
   AppendToChain(records_, &first_, id);
   names_.Insert(names_.Hash(name), id);
   digest_->Add(DigestOf(records_[id]));

@@ -1,11 +1,14 @@
-// HoldEnds: records how the last exclusive hold of a name ended, unless it was released. The next
+// HoldEnds: records how the last writer's hold of a name ended, unless it was released. The next
 // holder's grant reports that end, because the holder may have to clean up after the previous one.
 //
-// A record is dropped after 31 days (below feature level 5, after an hour), when a later exclusive
-// holder uses and releases the lock, or when the table exceeds kHoldEndsMax names. If the oldest
-// record is evicted for space, every name without a record is reported as kUnknown until an hour
-// after the evicted hold ended. With 31 days, one crash of a large client would make all other
-// holders clean up for a month.
+// Every holder is told the end of an exclusive hold. From feature level 7 on, the table also has the
+// ends of *siblings*: writers that can share their name, such as holders of permits. Only a *sole*
+// holder is told of those, because any other would clean up beside siblings that still work.
+//
+// A record is dropped when a later sole holder uses and releases the lock, or when the table exceeds
+// kHoldEndsMax names. Below feature level 7, it also expires. If the oldest record is evicted for
+// space, every name without a record is reported as kUnknown until an hour after the evicted hold
+// ended. Without that bound, one crash of a large client would make all holders clean up for ever.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_STATE_TABLES_HOLD_ENDS_H_
@@ -36,6 +39,7 @@ class HoldEnds {
     std::string name;
     HoldEnd end = HoldEnd::kUnknown;
     ClusterTime at;
+    bool is_sibling = false;
     uint64_t number = 0;  // ascends in insertion order; local to this replica
     RecordSlot previous = kNoRecord;
     RecordSlot next = kNoRecord;
@@ -54,11 +58,13 @@ class HoldEnds {
 
   // If true, Find() reports kReleased for every name.
   [[nodiscard]] bool empty() const { return first_ == kNoRecord && !lost_at_.has_value(); }
-  [[nodiscard]] Known Find(absl::string_view name, ClusterTime now, uint32_t feature_level) const;
+  [[nodiscard]] Known Find(absl::string_view name, ClusterTime now, uint32_t feature_level,
+                           bool is_sole = true) const;
 
-  // Records an end, replacing any earlier record of `name`. `at` must never decrease. Returns true
-  // if the oldest record was evicted to make room.
-  bool Remember(absl::string_view name, HoldEnd end, ClusterTime at);
+  // Records an end. It replaces any earlier record of `name`, except that a sibling's end leaves
+  // that of an exclusive hold in place. `at` must never decrease. Returns true if the oldest record
+  // was evicted to make room.
+  bool Remember(absl::string_view name, HoldEnd end, ClusterTime at, bool is_sibling = false);
   // Removes the record of `name`, because its last hold was released.
   void Forget(absl::string_view name);
   // Removes a bounded number of expired records.

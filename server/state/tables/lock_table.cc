@@ -138,25 +138,29 @@ WaiterSlot* LockTable::FirstAlike(LockRecord& record, LockMode mode, WaiterSlot*
   return spare;
 }
 
-bool LockTable::Fits(const LockRecord& record, LockMode mode, uint64_t permits, uint64_t of) const {
+bool LockTable::Fits(LockSlot lock, const Demand& demand) const {
+  const LockRecord& record = locks_[lock];
   if (record.modes == kNoRecord) return record.first_hold == kNoRecord;
   const ModeCounts& modes = modes_[record.modes];
-  return (modes.held_modes() & ConflictingHolds(mode)) == 0 && modes.permits + permits <= of;
+  if ((modes.held_modes() & ConflictingHolds(demand.mode)) != 0) return false;
+  const uint64_t total = modes.permits + demand.permits;
+  return demand.permits == 0 ||
+         (total <= demand.of &&
+          (!enforces_sizes_ || total <= sizes_.SmallestOfOthers(lock, demand.session)));
 }
 
-bool LockTable::IsInTheWay(HoldSlot hold, LockMode mode, uint64_t permits, uint64_t of) const {
+bool LockTable::IsInTheWay(HoldSlot hold, const Demand& demand) const {
   const HoldRecord& record = holds_[hold];
-  return !AreCompatible(record.spec.mode, mode) ||
-         (mode == LockMode::kPermits && !Fits(locks_[record.lock], mode, permits, of));
+  return !AreCompatible(record.spec.mode, demand.mode) ||
+         (demand.mode == LockMode::kPermits && !Fits(record.lock, demand));
 }
 
 bool LockTable::IsWaitedFor(HoldSlot hold) const {
   const LockRecord& record = locks_[holds_[hold].lock];
   if (record.modes == kNoRecord) return record.waiter_count > 0;
   const auto waits_for_it = [&](WaiterSlot waiter) {
-    if (waiter == kNoRecord) return false;
-    const HoldSpec& spec = waiters_[waiter].spec;
-    return IsInTheWay(hold, spec.mode, spec.more->permits, spec.more->of);
+    return waiter != kNoRecord &&
+           IsInTheWay(hold, DemandOf(waiters_[waiter].session, waiters_[waiter].spec));
   };
   const ModeCounts& modes = modes_[record.modes];
   return (modes.converting != hold && waits_for_it(modes.conversion)) ||
@@ -178,9 +182,10 @@ bool LockTable::IsBehindConversion(const ModeCounts& modes, LockMode mode) const
          (ConflictingWaiters(mode) & BitOf(waiters_[modes.conversion].spec.mode)) != 0;
 }
 
-bool LockTable::IsOpenTo(LockSlot lock, LockMode mode, uint64_t permits, uint64_t of) const {
+bool LockTable::IsOpenTo(LockSlot lock, const Demand& demand) const {
   const LockRecord& record = locks_[lock];
-  if (!Fits(record, mode, permits, of)) return false;
+  const LockMode mode = demand.mode;
+  if (!Fits(lock, demand)) return false;
   if (record.modes == kNoRecord) return record.first_waiter == kNoRecord;
   const ModeCounts& modes = modes_[record.modes];
   if (IsBehindConversion(modes, mode)) return false;
@@ -191,11 +196,11 @@ bool LockTable::IsOpenTo(LockSlot lock, LockMode mode, uint64_t permits, uint64_
   return true;
 }
 
-size_t LockTable::CountOpen(const std::vector<Claim>& claims) const {
+size_t LockTable::CountOpen(SessionId session, const std::vector<Claim>& claims) const {
   size_t open = 0;
   for (const Claim& claim : claims) {
     const LockSlot lock = Find(claim.name);
-    if (lock != kNoRecord && !IsOpenTo(lock, claim.mode, claim.permits, claim.of)) break;
+    if (lock != kNoRecord && !IsOpenTo(lock, DemandOf(session, claim))) break;
     ++open;
   }
   return open;
@@ -218,8 +223,7 @@ WaiterSlot LockTable::NextToTake(LockSlot lock) const {
     if (first == kNoRecord) continue;
     const WaiterRecord& waiter = waiters_[first];
     if (next != kNoRecord && waiters_[next].position < waiter.position) continue;
-    const HoldExtras& more = *waiter.spec.more;
-    if (!Fits(record, waiter.spec.mode, more.permits, more.of)) continue;
+    if (!Fits(lock, DemandOf(waiter.session, waiter.spec))) continue;
     bool is_next = !IsBehindConversion(modes, waiter.spec.mode);
     for (size_t other = 0; other < kLockModeEnd && is_next; ++other) {
       const WaiterSlot before = modes.first_waiter[other];
@@ -273,6 +277,7 @@ HoldSlot LockTable::AddHold(LockSlot lock, const HoldRecord& hold) {
     ++modes.holds[static_cast<size_t>(hold.spec.mode)];
     if (hold.is_closed()) ++modes.closed_holds;
     modes.permits += hold.spec.more->permits;
+    if (hold.spec.more->of != 0) sizes_.Count(lock, hold.session, hold.spec.more->of, 1);
   }
   if (hold.spec.more) {
     value_bytes_ += hold.spec.more->value.size();
@@ -306,6 +311,7 @@ void LockTable::RemoveHold(HoldSlot hold) {
     --modes.holds[static_cast<size_t>(gone.spec.mode)];
     if (gone.is_closed()) --modes.closed_holds;
     modes.permits -= gone.spec.more->permits;
+    if (gone.spec.more->of != 0) sizes_.Count(gone.lock, gone.session, gone.spec.more->of, -1);
     holds_by_token_.Erase({gone.token.value(), gone.lock});
     // What is only reserved never becomes a hold in its place: this goes forward only.
     while (modes.first_granted == hold ||

@@ -39,6 +39,7 @@
 #include "server/state/containers/young_slots.h"
 #include "server/state/digest.h"
 #include "server/state/lock_modes.h"
+#include "server/state/tables/semaphore_sizes.h"
 #include "server/state/tables/slots.h"
 #include "server/state/types.h"
 
@@ -90,6 +91,11 @@ struct HoldRecord {
   [[nodiscard]] bool awaits_mark() const {
     return spec.more && spec.more->wants_notice && !spec.more->is_wanted &&
            spec.more->state == HoldState::kHeld && !spec.more->is_part;
+  }
+  // Returns true if its claim leaves no room for another session's hold.
+  [[nodiscard]] bool is_sole() const {
+    return spec.mode == LockMode::kExclusive ||
+           (spec.mode == LockMode::kPermits && spec.more->permits == spec.more->of);
   }
   // The one that it was granted with: whatever it is converted to, it keeps its place in the order
   // of holds and of deadlines.
@@ -167,6 +173,20 @@ struct WaiterRecord {
   [[nodiscard]] uint64_t names() const { return spec.more ? 1 + spec.more->also.size() : 1; }
 };
 
+// What a session asks for at one name.
+struct Demand {
+  SessionId session;
+  LockMode mode = LockMode::kExclusive;
+  uint64_t permits = 0;  // as in Claim
+  uint64_t of = 0;
+};
+[[nodiscard]] inline Demand DemandOf(SessionId session, const Claim& claim) {
+  return {session, claim.mode, claim.permits, claim.of};
+}
+[[nodiscard]] inline Demand DemandOf(SessionId session, const HoldSpec& spec) {
+  return {session, spec.mode, spec.more->permits, spec.more->of};
+}
+
 class SnapshotWriter;
 
 class LockTable {
@@ -197,14 +217,14 @@ class LockTable {
 
   // Whether a new request can take the name at once: it is compatible with all holds, and nobody
   // whom it would pass waits.
-  [[nodiscard]] bool IsOpenTo(LockSlot lock, LockMode mode, uint64_t permits, uint64_t of) const;
+  [[nodiscard]] bool IsOpenTo(LockSlot lock, const Demand& demand) const;
   // Returns the length of the longest prefix of `claims` that a new request can take at once.
-  [[nodiscard]] size_t CountOpen(const std::vector<Claim>& claims) const;
+  [[nodiscard]] size_t CountOpen(SessionId session, const std::vector<Claim>& claims) const;
   // Of those that wait and could take the name now, the conversion, or else the one with the
   // smallest position; kNoRecord: there is none.
   [[nodiscard]] WaiterSlot NextToTake(LockSlot lock) const;
   // Whether a claim of its name conflicts with its mode, or lacks permits of which it has some.
-  [[nodiscard]] bool IsInTheWay(HoldSlot hold, LockMode mode, uint64_t permits, uint64_t of) const;
+  [[nodiscard]] bool IsInTheWay(HoldSlot hold, const Demand& demand) const;
   // The same of any request that waits there; of those for permits, only the first one counts.
   [[nodiscard]] bool IsWaitedFor(HoldSlot hold) const;
   // Whether the lock's other holds let this one have another mode. Who waits does not matter.
@@ -256,6 +276,9 @@ class LockTable {
   void set_next_part(HoldSlot hold, HoldSlot part) { holds_[hold].next_part = part; }
   void set_reserved(WaiterSlot waiter, HoldSlot hold) { waiters_[waiter].reserved = hold; }
 
+  // From now on, a claim of permits must also fit the sizes that other sessions' holds state.
+  void EnforceSizes() { enforces_sizes_ = true; }
+
   // From here on the writer is told what changes, before it does; until it is nullptr again.
   void set_snapshot(SnapshotWriter* snapshot) { snapshot_ = snapshot; }
 
@@ -292,6 +315,8 @@ class LockTable {
   [[nodiscard]] const Slab<ModeCounts>& mode_slab() const { return modes_; }
   [[nodiscard]] const Slab<HoldRecord>& hold_slab() const { return holds_; }
   [[nodiscard]] const Slab<WaiterRecord>& waiter_slab() const { return waiters_; }
+  [[nodiscard]] const SemaphoreSizes& sizes() const { return sizes_; }
+  [[nodiscard]] bool enforces_sizes() const { return enforces_sizes_; }
   // Names in the index.
   [[nodiscard]] uint64_t name_count() const { return names_.size(); }
   // What all holds and waiters contribute to the digest.
@@ -305,8 +330,7 @@ class LockTable {
   [[nodiscard]] absl::string_view NameOf(LockSlot lock) const { return locks_[lock].name.view(); }
   // Makes them if there are none.
   ModeCounts& ModesOf(LockSlot lock);
-  [[nodiscard]] bool Fits(const LockRecord& record, LockMode mode, uint64_t permits,
-                          uint64_t of) const;
+  [[nodiscard]] bool Fits(LockSlot lock, const Demand& demand) const;
   // Whether a request in this mode has to let the lock's waiting conversion go first.
   [[nodiscard]] bool IsBehindConversion(const ModeCounts& modes, LockMode mode) const;
   WaiterSlot AddWaiter(LockSlot lock, const WaiterRecord& waiter);
@@ -346,6 +370,8 @@ class LockTable {
   } found_;
   // Holds of locks with ModeCounts, by token and lock: there may be many of one lock.
   IndexMap<std::pair<uint64_t, LockSlot>, HoldSlot> holds_by_token_;
+  SemaphoreSizes sizes_;
+  bool enforces_sizes_ = false;
   uint64_t waiting_names_ = 0;
   uint64_t part_count_ = 0;
   uint64_t value_bytes_ = 0;

@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "protocol/base/check.h"
+#include "server/state/fields.h"
 
 namespace lockd::state {
 
@@ -27,6 +28,12 @@ bool Tables::IsRestored(const HoldRecord& hold) const {
   if (hold.session_slot == kNoRecord) return false;
   const Session& session = sessions[hold.session_slot];
   return session.ended && session.end_reason == SessionEndReason::kRefounded;
+}
+
+bool Tables::IsLockDelay(const HoldRecord& hold) const {
+  if (!hold.is_closed()) return false;
+  const HoldSlot whole = std::get<HoldSlot>(deadlines.Get(hold.deadline_handle).owner);
+  return hold.deadline() > hold.granted_at + locks.hold(whole).spec.more->at_least_ms;
 }
 
 uint64_t Tables::NamesOf(AcquireRef ref) const {
@@ -69,6 +76,11 @@ Digest Tables::digest() const {
               .Finish());
   if (unanswered_opens != 0) {
     sum.Add(Hasher(DigestTag::kUnansweredOpens).Word(unanswered_opens).Finish());
+  }
+  if (restore_delay != RestoreDelay{}) {
+    Hasher hasher(DigestTag::kRestoreDelay);
+    RestoreDelayFields(hasher, restore_delay);
+    sum.Add(hasher.Finish());
   }
   cluster.AddTo(&sum);
   return sum.value();

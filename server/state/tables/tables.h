@@ -8,6 +8,7 @@
 #define LOCKD_SERVER_STATE_TABLES_TABLES_H_
 
 #include <cstdint>
+#include <string>
 
 #include "absl/strings/string_view.h"
 #include "protocol/base/time.h"
@@ -48,9 +49,20 @@ struct Tables {
   // Returns true if a restore has ended the hold's session.
   [[nodiscard]] bool IsRestored(const HoldRecord& hold) const;
 
-  // Returns how the last exclusive hold of `name` ended.
-  [[nodiscard]] HoldEnds::Known LastEndOf(absl::string_view name) const {
-    return hold_ends.Find(name, time, cluster.feature_level());
+  // Returns the owner id of the hold's session, or "" if it is no longer known.
+  [[nodiscard]] const std::string& OwnerOf(const HoldRecord& hold) const {
+    const SessionSlot session = sessions.Find(hold.session);
+    return session != kNoRecord ? sessions[session].owner_id : *hold.spec.more->delayed_owner;
+  }
+  // Returns true if the hold is delayed, and its lock-delay lasts longer than its at-least.
+  [[nodiscard]] bool IsLockDelay(const HoldRecord& hold) const;
+  // Returns true while nothing may be granted after a restore.
+  [[nodiscard]] bool is_restore_delayed() const { return time < restore_delay.until; }
+
+  // Returns how the last writer's hold of `name` ended, as a holder is told that has the name alone
+  // (`is_sole`) or not.
+  [[nodiscard]] HoldEnds::Known LastEndOf(absl::string_view name, bool is_sole = true) const {
+    return hold_ends.Find(name, time, cluster.feature_level(), is_sole);
   }
 
   // Hashes recently changed records into `running_digest` (young_slots.h).
@@ -82,6 +94,7 @@ struct Tables {
   WallTime wall_time;             // of the last entry that had one; for display and RaiseTokenFloor
   uint64_t last_number;           // the last result of NextNumber
   uint64_t unanswered_opens = 0;  // counts the opens with `follows_unanswered`
+  RestoreDelay restore_delay;
   ClusterMetadata cluster;
   DigestSum running_digest;  // maintained by the next three tables; it omits their young records
   SessionTable sessions{&running_digest};

@@ -72,8 +72,7 @@ TEST_F(RestoreTest, MakesADirectoryThatStartsWithTheState) {
   EXPECT_THAT(*report, HasSubstr("1=a:1,2=b:1"));
   EXPECT_THAT(*report, HasSubstr("granted after the backup may still be in use"));
   // The longest TTL, whatever else is due before.
-  EXPECT_THAT(*report, HasSubstr("cannot be acquired for " +
-                                 FormatDurationMs(ServerDurationMs(100'000)) + " after"));
+  EXPECT_THAT(*report, HasSubstr("No lock can be acquired for 102s after"));
 
   const absl::StatusOr<Origin> origin = ReadMembersFile(&disk_, "/data");
   ASSERT_TRUE(origin.ok()) << origin.status();

@@ -68,10 +68,16 @@ struct LockDatabaseCorruptor {
   uint64_t& counter() { return db.tables_.last_number; }
   uint64_t& unanswered_opens() { return db.tables_.unanswered_opens; }
   uint32_t& feature_level() { return db.tables_.cluster.feature_level_; }
+  void LowerLevelTo(uint32_t level) {
+    feature_level() = level;
+    db.tables_.locks.enforces_sizes_ = false;
+  }
   std::vector<Member>& members() { return db.tables_.cluster.members_; }
   NodeId& last_node_id() { return db.tables_.cluster.last_node_id_; }
   std::vector<LockSlot>& freed() { return db.context_.freed_locks(); }
-  Granter& granter() { return db.granter_; }
+  void ClearBacklog() { db.granter_.backlog_.clear(); }
+  SemaphoreSizes& sizes() { return db.tables_.locks.sizes_; }
+  RestoreDelay& restore_delay() { return db.tables_.restore_delay; }
   DeadlineQueue& deadlines() { return db.tables_.deadlines; }
   void SwapFirstDeadlines() {
     std::swap(db.tables_.deadlines.heap_[0], db.tables_.deadlines.heap_[1]);

@@ -146,9 +146,11 @@ const std::vector<Case>& Cases() {
       {"PartsJoined", [](C& c, S&) { c.waiter("alpha", 0).reserved = c.hold_id("beta"); }},
       {"ModesCounted", [](C& c, S&) { ++c.modes("beta").permits; }},
       {"ModesCounted", [](C& c, S&) { c.hold("beta").spec.mode = LockMode::kShared; }},
+      {"SizesIndexed", [](C& c, S& s) { c.sizes().Count(c.lock_id("beta"), s.ann(), 2, 1); }},
+      {"SizesIndexed", [](C& c, S&) { c.feature_level() = 6; }},
       {"ConversionJoined",
        [](C& c, S&) { c.modes("delta").converting = c.hold_id("delta"); }},
-      {"NobodyForgotten", [](C& c, S&) { c.granter().ClearBacklog(); }},
+      {"NobodyForgotten", [](C& c, S&) { c.ClearBacklog(); }},
       {"WaiterKnowsAcquire", [](C& c, S& s) { c.waiter("alpha", 0).session = s.cat(); }},
       {"WaiterKnowsAcquire",
        [](C& c, S& s) {
@@ -199,7 +201,9 @@ const std::vector<Case>& Cases() {
       // -- numbers --
       {"TokensUnique", [](C& c, S&) { c.hold("beta").token = c.hold("alpha").token; }},
       {"TokensBelowCounter", [](C& c, S&) { --c.counter(); }},
-      {"OpenIndexFromLevelFive", [](C& c, S&) { c.unanswered_opens() = 1; c.feature_level() = 4; }},
+      {"OpenIndexFromLevelFive", [](C& c, S&) { c.unanswered_opens() = 1; c.LowerLevelTo(4); }},
+      {"LongestTtlKnown", [](C& c, S&) { --c.restore_delay().longest_ttl_ms; }},
+      {"LongestTtlKnown", [](C& c, S&) { c.LowerLevelTo(6); }},
       {"RepliesAboveX", [](C& c, S& s) { c.session(s.ann()).acknowledged_through = Sequence(1); }},
       {"RepliesBounded",
        [](C& c, S& s) {

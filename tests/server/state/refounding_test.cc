@@ -116,7 +116,7 @@ TEST_F(Refounded, NoSessionGoesOn) {
 TEST_F(Refounded, WhatWasHeldIsFreedWhenTheLongestTtlIsOver) {
   const int64_t freed_at = d.DeadlineOf(100'000);  // Ann's, Ben's, Cat's, Eve's TTL
   Found();
-  EXPECT_EQ(d.Acquire(ours, "gamma").kind, AcquireOutcomeKind::kBusy);
+  EXPECT_EQ(d.Acquire(ours, "gamma").limit, LimitKind::kRestoreDelay);
   const Sequence wait = d.Queue(ours, "gamma");
   EXPECT_EQ(d.KeepAlive(ours), Refusal::kNone);
   d.TickAt(freed_at - 1);

@@ -5,8 +5,10 @@
 
 namespace lockd::sim {
 
-void EraLedger::Begins(FencingToken last, const Holders& at_end, const Holders& at_begin) {
+void EraLedger::Begins(FencingToken last, const Holders& at_end, const Holders& at_begin,
+                       bool outlasts_all) {
   Era next;
+  next.outlasts_all = outlasts_all;
   next.after = last;
   for (const auto& [lock, token] : at_begin) {
     if (token.is_zero()) continue;
@@ -28,7 +30,7 @@ size_t EraLedger::EraOf(FencingToken token) const {
 bool EraLedger::MayMeet(FencingToken a, FencingToken b) const {
   const auto [older, newer] = std::minmax(a, b);
   const size_t era = EraOf(newer);
-  return EraOf(older) < era && !eras_[era - 1].held.contains(older);
+  return EraOf(older) < era && !eras_[era - 1].outlasts_all && !eras_[era - 1].held.contains(older);
 }
 
 bool EraLedger::SaysNothing(size_t era, FencingToken owner) const {

@@ -32,6 +32,11 @@ TEST_F(EraLedgerTest, WhatTheBackupDoesNotKnowMayMeetWhatComesAfter) {
   EXPECT_TRUE(ledger_.MayMeet(Token(10), Token(7)));
 }
 
+TEST_F(EraLedgerTest, NothingMeetsAfterADelayThatOutlastsAllLeases) {
+  ledger_.Begins(Token(9), at_end_, backup_, /*outlasts_all=*/true);
+  EXPECT_FALSE(ledger_.MayMeet(Token(8), Token(10)));
+}
+
 TEST_F(EraLedgerTest, WhatTheBackupKnowsNeverDoes) {
   Restore();
   EXPECT_FALSE(ledger_.MayMeet(Token(3), Token(10)));

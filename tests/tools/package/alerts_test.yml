@@ -317,6 +317,21 @@ tests:
               runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#the-disk-is-full-or-failing
       - {eval_time: 3m, alertname: LockdCannotGrant, exp_alerts: []}
 
+  - name: a restored cluster is still in its delay
+    interval: 1m
+    input_series:
+      - {series: 'lockd_problem{job="lockd", instance="a", code="restore_delay"}', values: 1x3 0}
+      - {series: 'lockd_problem{job="lockd", instance="b", code="restore_delay"}', values: 1x3 0}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: LockdRestoreDelay
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd}
+            exp_annotations:
+              summary: "lockd: the restored cluster grants no locks yet; lockctl health names the command that ends the delay"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/backups.md#the-delay-after-a-restore
+      - {eval_time: 4m, alertname: LockdRestoreDelay, exp_alerts: []}
+
   - name: a node is cut off
     interval: 1m
     input_series:

@@ -112,7 +112,7 @@ TEST_F(RestoreDrill, ALockMayEndMeanwhile) {
   ASSERT_TRUE(held.granted()) << held.ToStatus();
   ASSERT_EQ(Save("1", backups_).exit_status, 0);
   Replace("lockctl",
-          "if [ $1 = health ]; then $real lock short --wait 60s -- true; fi\n"
+          "if [ $1 = health ]; then (shift; $real lock short \"$@\" --wait 60s -- true); fi\n"
           "exec $real \"$@\"\n");
   const testing::ProcessResult drill = Drill(backups_);
   EXPECT_EQ(drill.exit_status, 0) << drill.error;

@@ -33,7 +33,7 @@ constexpr char kLockNotes[] =
     "  LOCKD_LOCK         the first name, with \\xNN for all but printable ASCII\n"
     "  LOCKD_LOCK_TEXT    the same without escapes; empty if the name has a NUL byte\n"
     "  LOCKD_LOCKS        all names, escaped, one on each line\n"
-    "  LOCKD_PREVIOUS     how the last exclusive hold ended: released, expired,\n"
+    "  LOCKD_PREVIOUS     how the last writer's hold ended: released, expired,\n"
     "                     disconnected, revoked, max_hold or unknown\n"
     "  LOCKD_SESSION      the session id\n"
     "  LOCKD_ACTOR        lets a nested lockctl warn about a deadlock\n\n"
@@ -147,7 +147,8 @@ void LockCommand::AddLockFlags(CLI::App& app, Arguments* arguments) {
                 "use the lock as a semaphore, and take N permits")
       ->group(kModeGroup);
   cli::AddCount(app, "--of", &of, 1, kPermitsMax,
-                "grant the request only if at most N permits are then in use")
+                "grant the request only if at most N permits are then in use; a smaller N of "
+                "another holder applies too")
       ->group(kModeGroup);
   cli::AddDuration(app, "--at-least", &lock.acquire.at_least, {1, kAtLeastMsMax, true},
                    "keep other clients out for this long after the grant, even if the lock is "

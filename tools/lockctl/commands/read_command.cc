@@ -84,7 +84,7 @@ CLI::App& GetCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
       "Shows the status of a lock, its holders with their fencing tokens and values, and the "
       "number of waiters.\n\n"
       "The status is free, held or delayed. A delayed lock has no holder, but cannot be acquired "
-      "yet because of --at-least or --lock-delay. If the last exclusive hold was lost instead of "
+      "yet because of --at-least or --lock-delay. If the last writer's hold was lost instead of "
       "released, `previous` shows the reason until a later holder has cleaned up.\n\n"
       "With --json, `holders` lists all holders, and the other keys describe the oldest hold.");
   cli::AddText(app, "NAME", "TEXT", "name of the lock; a name that was never used is free",

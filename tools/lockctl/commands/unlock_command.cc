@@ -30,9 +30,8 @@ constexpr char kUnlockAbout[] =
     "  lockctl unlock nightly-report --reason 'stuck since Monday'\n"
     "  lockctl unlock catalogue --token 4711   revoke one of several holds\n\n"
     "The lock is released when the holder confirms the loss, or after the TTL of its session if it "
-    "does not reply. `lockctl lock` kills its command first. Some C and C++ calls confirm at "
-    "once, even if the program is still working. The leader logs the operator, the lock and the "
-    "reason.";
+    "does not reply. `lockctl lock` kills its command first. The leader logs the operator, the "
+    "lock and the reason.";
 constexpr char kUnlockStatuses[] =
     "Exit status:\n"
     "  0  success\n"
@@ -143,9 +142,10 @@ CLI::App& UnlockCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
                [this](const std::string& text) { return TakeName(text, 1, &name); });
   cli::AddCount(app, "--token", &token, 1, UINT64_MAX >> 1,
                 "fencing token of the hold to revoke; required if the lock has several holders");
-  cli::AddCount(app, "--through-token", &through_token, 1, UINT64_MAX >> 1,
-                "instead of NAME: end all holds with tokens up to N, which lockd restore prints; "
-                "needs --now");
+  cli::AddCount(
+      app, "--through-token", &through_token, 1, UINT64_MAX >> 1,
+      "instead of NAME: end the delay after a restore, and all holds with tokens up to N, "
+      "which lockd restore prints; needs --now");
   AddNow(app, &unlock.now);
   AddReason(app, &unlock.reason);
   AddCommonFlags(app, arguments);

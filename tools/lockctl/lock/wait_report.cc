@@ -167,7 +167,8 @@ void WaitReport::OnAnswer(const absl::StatusOr<LockRecord>& lock) {
   }
   // The read has its own connection, and can overtake the grant.
   const auto is_own = [this](const HoldRecord& hold) { return hold.session_id == session_; };
-  const bool is_held = lock.ok() && lock->held && std::ranges::none_of(lock->holders, is_own);
+  const bool is_held = lock.ok() && (lock->held || lock->restore_delay_until != 0) &&
+                       std::ranges::none_of(lock->holders, is_own);
   if (is_held) {
     // The count of waiters includes this request.
     const uint64_t others = std::max<uint64_t>(lock->waiters, 1) - 1;
@@ -219,7 +220,7 @@ bool WaitReport::IsReserved(const LockRecord& lock) const {
 
 std::vector<const HoldRecord*> WaitReport::BlockersOf(const LockRecord& lock) const {
   const Claim& claim = claims_[at_];
-  return BlockingHolders(lock, {claim.mode, claim.permits, claim.of});
+  return BlockingHolders(lock, {claim.mode, claim.permits, claim.of, session_});
 }
 
 WaitReport::NestedWait WaitReport::NestedWaitAt(const LockRecord& lock) const {
@@ -262,7 +263,14 @@ std::string WaitReport::HolderOf(const LockRecord& lock) const {
         " an enclosing lockctl, which keeps the lock until its command ends; this is a deadlock if "
         "that command waits for this lockctl, so take the lock only once");
   }
-  return absl::StrCat(ShowBlockers(lock, BlockersOf(lock), claims_[at_].mode),
+  if (lock.restore_delay_until != 0) {
+    return absl::StrCat("delayed until ", ShownMoment(lock.restore_delay_until),
+                        " by a restore (see lockctl health)");
+  }
+  const Claim& claim = claims_[at_];
+  const uint64_t size = SizeFor(lock, {claim.mode, claim.permits, claim.of, session_});
+  return absl::StrCat(ShowBlockers(lock, BlockersOf(lock), claim.mode),
+                      size < claim.of ? absl::StrCat("; a holder has given --of ", size) : "",
                       ShowBefore(before_.value_or(0)));
 }
 

@@ -175,6 +175,12 @@ std::string ToText(const LockRecord& lock, const cli::Screen& screen) {
   }
   if (has_several) absl::StrAppend(&text, ShownHolders(lock, screen));
   for (const HoldRecord& hold : lock.holders) text += cli::Folded(Remark(hold, screen), screen);
+  if (lock.restore_delay_until != 0) {
+    text +=
+        cli::Folded(absl::StrCat("A restore delays all locks until ",
+                                 ShownTime(lock.restore_delay_until), " (see lockctl health).\n"),
+                    screen);
+  }
   return text;
 }
 

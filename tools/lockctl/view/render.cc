@@ -174,11 +174,14 @@ Json ToJson(const cli::Health& health) {
     problems.push_back(ToJson(one.problem));
     problems.back()["node_id"] = Text(one.node_id);
   }
+  Json notices = Json::array();
+  for (const std::string& notice : health.notices) notices.push_back(EscapeName(notice));
   return {{"serving", health.is_serving},
           {"leader_id", TextOrNull(has_leader, Text(health.leader_id))},
           {"reason", EscapeName(health.verdict)},
           {"missing", std::move(missing)},
-          {"problems", std::move(problems)}};
+          {"problems", std::move(problems)},
+          {"notices", std::move(notices)}};
 }
 
 Json ToJson(const TransferRecord& transfer) {

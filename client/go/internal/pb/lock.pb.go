@@ -4244,7 +4244,7 @@ type HoldRecord struct {
 	IsRevoked      bool     `protobuf:"varint,10,opt,name=is_revoked,json=isRevoked,proto3" json:"is_revoked,omitempty"`         // an operator has ended it, and its owner has not confirmed that yet
 	Of             uint64   `protobuf:"varint,11,opt,name=of,proto3" json:"of,omitempty"`                                        // the limit that the holder gave with `permits`
 	IsRestored     bool     `protobuf:"varint,12,opt,name=is_restored,json=isRestored,proto3" json:"is_restored,omitempty"`      // a restore has ended its session, and it blocks the name until expiration_time; is_revoked is set too
-	IsLockDelay    bool     `protobuf:"varint,13,opt,name=is_lock_delay,json=isLockDelay,proto3" json:"is_lock_delay,omitempty"` // with is_closed: the hold had no at_least_ms, so only its lock_delay_ms blocks the name
+	IsLockDelay    bool     `protobuf:"varint,13,opt,name=is_lock_delay,json=isLockDelay,proto3" json:"is_lock_delay,omitempty"` // with is_closed: expiration_time comes from lock_delay_ms, and not from at_least_ms
 }
 
 func (x *HoldRecord) Reset() {

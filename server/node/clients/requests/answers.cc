@@ -12,6 +12,7 @@
 #include "protocol/frame.h"
 #include "protocol/lock.pb.h"
 #include "server/node/clients/requests/lock_wire.h"
+#include "server/state/refounding.h"
 
 namespace lockd::node {
 namespace {
@@ -37,6 +38,9 @@ std::optional<Quota> QuotaOfResult(const state::AcquireResult& result) {
 }
 
 std::string DescribeClusterLimit(state::LimitKind limit, const state::LockDatabase& database) {
+  if (limit == state::LimitKind::kRestoreDelay) {
+    return state::DescribeRestoreDelay(database.tables().restore_delay, database.time());
+  }
   std::string text = absl::StrCat("the cluster has reached its limit ", state::LimitName(limit),
                                   " of ", database.ValueOfLimit(limit, ""));
   if (limit == state::LimitKind::kValueBytesMax)
@@ -244,10 +248,11 @@ void Answers::AnswerAttach(const RequestRef& request, const state::SessionResult
   FillStamp(context_, reply.mutable_stamp());
   reply.set_epoch(result.epoch.value());
   AddMarks(request.connection, result.session, &reply);
-  // An outcome with a quota needs a message, for which there is room only in a push.
-  const auto first_pushed =
-      std::find_if(result.outcomes.begin(), result.outcomes.end(),
-                   [](const auto& outcome) { return QuotaOfResult(outcome.second).has_value(); });
+  // A quota or a restore needs a message, for which there is room only in a push.
+  const auto first_pushed = std::ranges::find_if(result.outcomes, [](const auto& outcome) {
+    const state::LimitKind limit = outcome.second.limit;
+    return state::IsQuota(limit) || limit == state::LimitKind::kRestoreDelay;
+  });
   const size_t inside =
       std::min(kOutcomesMax, static_cast<size_t>(first_pushed - result.outcomes.begin()));
   for (size_t i = 0; i < inside; ++i) {

@@ -147,6 +147,7 @@ void FillHold(const state::HoldView& view, pb::HoldRecord* record) {
   record->set_is_closed(view.state == state::HoldState::kClosed);
   record->set_is_revoked(view.is_revoked || view.is_restored);
   record->set_is_restored(view.is_restored);
+  record->set_is_lock_delay(view.is_lock_delay);
 }
 
 // All but the records of its holds.
@@ -154,6 +155,7 @@ void FillSummary(const state::LockView& view, pb::LockRecord* record) {
   record->set_lock_id(view.name);
   record->set_waiters(view.waiters);
   record->set_previous(WireOf(view.previous));
+  record->set_restore_delay_until(view.restore_delay_until.value());
   if (!view.held) {
     record->set_status(pb::LOCK_STATUS_FREE);
     return;

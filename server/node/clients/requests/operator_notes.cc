@@ -87,6 +87,10 @@ void Note(const state::Unlock& command, const state::UnlockResult& result,
           const state::ApplyResult& applied, const state::LockDatabase& database, Outbox* outbox) {
   const bool is_revoked = result.kind == state::UnlockResult::Kind::kRevoked;
   if (!is_revoked && result.kind != state::UnlockResult::Kind::kFreed) return;
+  if (command.name.empty()) {
+    return outbox->Note("an operator ends the delay after the restore" +
+                        ByAndWhy(command.by, command.reason));
+  }
   const std::optional<Ended> ended =
       is_revoked ? FindRevoked(command, database) : FindFreed(command, applied.changes);
   outbox->Note(absl::StrCat(

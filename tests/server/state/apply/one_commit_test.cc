@@ -65,7 +65,7 @@ TEST_F(OneCommit, ARefusalLeavesNothingButAWaitDoes) {
 TEST_F(OneCommit, ALateCopyTakesNoLockHoweverLateItIs) {
   const OpenAndAcquire late = Request();
   Close(Send(FollowUp()));
-  d_.TickAt(kHoldEndKeptMs);
+  d_.TickAt(kHoldEndKeptBelowLevel7Ms);
   EXPECT_EQ(Send(late), SessionResult{});
   EXPECT_FALSE(d_.db().GetLock("a").held);
   OpenAndAcquire unchecked = late;

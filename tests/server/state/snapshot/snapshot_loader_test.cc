@@ -104,11 +104,11 @@ TEST(SnapshotLoader, RefusesALostOrDoubledRecordAndOneOutOfPlace) {
 TEST(SnapshotLoader, NamesAVersionThatItDoesNotKnow) {
   LockDatabase db;
   std::string content = WriteSnapshot(db);
-  content[8] = 8;
+  content[8] = 9;
   SnapshotLoader loader;
   const absl::Status status = loader.Add(content);
   EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition);
-  EXPECT_THAT(std::string(status.message()), HasSubstr("version 8, this build knows up to 7"));
+  EXPECT_THAT(std::string(status.message()), HasSubstr("version 9, this build knows up to 8"));
   EXPECT_EQ(loader.Add("more"), status) << "once wrong, always wrong";
   EXPECT_EQ(loader.Finish().status(), status);
 }

@@ -51,15 +51,15 @@ TEST_F(HoldEndsTable, ForgetsTheOldestFirstAndFewAtATime) {
     ends_.Remember(absl::StrCat("old ", i), HoldEnd::kExpired, ClusterTime(10));
   }
   ends_.Remember("new", HoldEnd::kExpired, ClusterTime(11));
-  ends_.ForgetOld(ClusterTime(kHoldEndKeptMs + 9), kLevel);
+  ends_.ForgetOld(ClusterTime(kHoldEndKeptBelowLevel7Ms + 9), kLevel);
   EXPECT_EQ(ends_.name_count(), kEnds + 1U);
-  EXPECT_EQ(Of("old 1499", kHoldEndKeptMs + 10), HoldEnd::kReleased) << "removed or not";
-  ends_.ForgetOld(ClusterTime(kHoldEndKeptMs + 10), kLevel);
+  EXPECT_EQ(Of("old 1499", kHoldEndKeptBelowLevel7Ms + 10), HoldEnd::kReleased) << "removed or not";
+  ends_.ForgetOld(ClusterTime(kHoldEndKeptBelowLevel7Ms + 10), kLevel);
   EXPECT_EQ(ends_.name_count(), kEnds + 1U - 1'024);
   EXPECT_EQ(ends_[ends_.first()].name, "old 1024");
-  ends_.ForgetOld(ClusterTime(kHoldEndKeptMs + 10), kLevel);
+  ends_.ForgetOld(ClusterTime(kHoldEndKeptBelowLevel7Ms + 10), kLevel);
   EXPECT_EQ(ends_.name_count(), 1U);
-  EXPECT_EQ(Of("new", kHoldEndKeptMs + 10), HoldEnd::kExpired);
+  EXPECT_EQ(Of("new", kHoldEndKeptBelowLevel7Ms + 10), HoldEnd::kExpired);
 }
 
 TEST_F(HoldEndsTable, IsUncertainForAnHourWhenOneHadToGo) {

@@ -13,9 +13,9 @@ import java.util.concurrent.TimeUnit;
  * the cluster can grant the lock again. A lost hold stays lost, and must still be closed.
  */
 public final class Hold implements AutoCloseable {
-  /** How the lock's previous exclusive hold ended. Anything but {@link #RELEASED} means that work may be half done. */
+  /** How the previous writer's hold ended. Anything but {@link #RELEASED} means that work may be half done. */
   public enum Previous { // in the order of HoldEnd in lock.proto
-    /** It was released, or the cluster has forgotten its loss, usually after 31 days. */
+    /** It was released, or the cluster has forgotten its loss. */
     RELEASED,
     /** Its session expired. */
     EXPIRED,
@@ -47,7 +47,7 @@ public final class Hold implements AutoCloseable {
     return state.grant.fenceFloor();
   }
 
-  /** {@return how the lock's previous exclusive hold ended} */
+  /** {@return how the previous writer's hold ended} */
   public Previous previous() {
     return state.grant.previous();
   }

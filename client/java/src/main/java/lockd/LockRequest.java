@@ -67,7 +67,7 @@ public final class LockRequest {
    *
    * @param name the name of the semaphore
    * @param permits how many permits to take
-   * @param of how many permits the semaphore has; give all clients the same number
+   * @param of how many permits the semaphore has; if clients disagree, the smallest number among the holders applies
    */
   public static LockRequest permits(String name, int permits, int of) {
     if (permits < 1 || permits > of || of > PERMITS_MAX) {
