@@ -11,7 +11,15 @@ namespace {
 
 Json JobRunToJson(const std::optional<ScheduledJob::Run>& run) {
   if (!run) return nullptr;
-  return {{"period", EscapeName(run->key)}, {"timestamp", run->marker.timestamp}};
+  return WithTextKeys({{"period", EscapeName(run->key)},
+                       {"timestamp", run->marker.timestamp},
+                       {"owner_id", EscapeName(run->marker.owner_id)}});
+}
+
+Json JobHolderToJson(const std::optional<JobLock::Holder>& holder) {
+  if (!holder) return nullptr;
+  return WithTextKeys(
+      {{"timestamp", holder->timestamp}, {"owner_id", EscapeName(holder->owner_id)}});
 }
 
 }  // namespace
@@ -21,7 +29,8 @@ Json ToJson(const ScheduledJob& job, int64_t now, int64_t within_ms) {
                        {"state", std::string(ToString(job.StateAt(now, within_ms)))},
                        {"last_success", JobRunToJson(job.last_success)},
                        {"last_failure", JobRunToJson(job.last_failure)},
-                       {"deadline", NumberOrNull(job.Deadline(within_ms))}});
+                       {"deadline", NumberOrNull(job.Deadline(within_ms))},
+                       {"running", JobHolderToJson(job.lock.holder)}});
 }
 
 }  // namespace lockd

@@ -42,7 +42,8 @@ std::optional<MarkerName> ParseMarkerName(absl::string_view name) {
 }
 
 absl::string_view ToString(JobState state) {
-  constexpr std::array<absl::string_view, 3> kNames = {"failed", "missing", "done"};
+  constexpr std::array<absl::string_view, kJobStates.size()> kNames = {"failed", "lost", "missing",
+                                                                       "running", "done"};
   return kNames.at(static_cast<size_t>(state));
 }
 
@@ -60,15 +61,19 @@ std::optional<int64_t> ScheduledJob::Deadline(int64_t within_ms) const {
   return marker.timestamp + period_ms + period_ms / kLatenessDivisor;
 }
 
-JobState ScheduledJob::StateAt(int64_t now, int64_t within_ms) const {
-  if (!last_success) return last_failure ? JobState::kFailed : JobState::kMissing;
+bool ScheduledJob::HasFailed() const {
+  if (!last_failure || !last_success) return last_failure.has_value();
   // A host that has lost the lock may mark its failure after the next host has finished the period.
-  if (last_failure && last_failure->marker.token > last_success->marker.token &&
-      last_failure->key != last_success->key) {
-    return JobState::kFailed;
-  }
-  if (last_failure && IsLowerKey(highest_success_key, last_failure->key)) return JobState::kFailed;
-  return now > Deadline(within_ms) ? JobState::kMissing : JobState::kDone;
+  const bool is_newer = last_failure->marker.token > last_success->marker.token &&
+                        last_failure->key != last_success->key;
+  return is_newer || IsLowerKey(highest_success_key, last_failure->key);
+}
+
+JobState ScheduledJob::StateAt(int64_t now, int64_t within_ms) const {
+  if (HasFailed()) return JobState::kFailed;
+  if (lock.was_lost && !lock.holder) return JobState::kLost;
+  if (!last_success || now > Deadline(within_ms)) return JobState::kMissing;
+  return lock.holder ? JobState::kRunning : JobState::kDone;
 }
 
 void JobTable::Expect(absl::string_view name) {
@@ -76,7 +81,7 @@ void JobTable::Expect(absl::string_view name) {
   (job != nullptr ? job : Insert(name))->is_expected = true;
 }
 
-void JobTable::Add(const MarkerName& name, const MarkerHold& marker) {
+void JobTable::Add(const MarkerName& name, MarkerHold marker) {
   ScheduledJob* job = Find(name.job);
   if (job == nullptr) {
     if (room_ == 0) {
@@ -96,7 +101,7 @@ void JobTable::Add(const MarkerName& name, const MarkerHold& marker) {
   }
   std::optional<ScheduledJob::Run>& last = name.is_failure ? job->last_failure : job->last_success;
   if (!last || last->marker.token < marker.token) {
-    last = ScheduledJob::Run{.key = std::string(name.key), .marker = marker};
+    last = ScheduledJob::Run{.key = std::string(name.key), .marker = std::move(marker)};
   }
 }
 

@@ -1,17 +1,20 @@
 // Derives the state of scheduled jobs from the markers that `once` leaves.
 //
-// A marker is an exclusive, delayed name: NAME/done/KEY after a success, and NAME/failed/KEY after
-// a failure. docs/reference/jobs.md describes how they are written. Times are wall-clock ms.
+// A marker is an exclusive name that an at-least delays: NAME/done/KEY after a success, and
+// NAME/failed/KEY after a failure. The lock NAME shows whether a later run has begun, or has died.
+// docs/reference/jobs.md describes how they are written. Times are wall-clock ms.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_VIEW_JOBS_H_
 #define LOCKD_PROTOCOL_VIEW_JOBS_H_
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
@@ -33,9 +36,23 @@ struct MarkerHold {
   FencingToken token;  // orders markers, whatever the leaders' clocks did
   int64_t timestamp = 0;
   int64_t expiration_time = 0;
+  std::string owner_id{};
 };
 
-enum class JobState : uint8_t { kFailed, kMissing, kDone };  // the most urgent first
+// The state of a job's own lock.
+struct JobLock {
+  struct Holder {
+    std::string owner_id;
+    int64_t timestamp = 0;
+  };
+  std::optional<Holder> holder{};
+  bool was_lost = false;  // The last run has not released it.
+};
+
+// The most urgent first.
+enum class JobState : uint8_t { kFailed, kLost, kMissing, kRunning, kDone };
+inline constexpr std::array kJobStates = {JobState::kFailed, JobState::kLost, JobState::kMissing,
+                                          JobState::kRunning, JobState::kDone};
 
 [[nodiscard]] absl::string_view ToString(JobState state);
 
@@ -48,10 +65,12 @@ struct ScheduledJob {
   // Returns the time after which the last success is no longer recent, or nullopt if there is none.
   // If `within_ms` is 0, the period of the job is estimated from its markers.
   [[nodiscard]] std::optional<int64_t> Deadline(int64_t within_ms = 0) const;
+  [[nodiscard]] bool HasFailed() const;
   [[nodiscard]] JobState StateAt(int64_t now, int64_t within_ms = 0) const;
 
   std::string name;
   bool is_expected = false;  // see JobTable::Expect
+  JobLock lock{};
   std::optional<Run> last_success{};
   std::optional<Run> last_failure{};
   std::string highest_success_key{};     // A backfill has a lower key than today's period.
@@ -68,7 +87,13 @@ class JobTable {
 
   // Lists the job even if it has no marker.
   void Expect(absl::string_view name);
-  void Add(const MarkerName& name, const MarkerHold& marker);
+  void Add(const MarkerName& name, MarkerHold marker);
+  // Returns the first job whose lock has not been set, or null if there is none.
+  [[nodiscard]] const ScheduledJob* NextWithoutLock() const {
+    return with_lock_ < jobs_.size() ? &jobs_[with_lock_] : nullptr;
+  }
+  // Sets the lock of that job.
+  void SetNextLock(JobLock lock) { jobs_.at(with_lock_++).lock = std::move(lock); }
 
   [[nodiscard]] bool Has(absl::string_view name) const { return by_name_.contains(name); }
   [[nodiscard]] const std::deque<ScheduledJob>& jobs() const { return jobs_; }
@@ -80,6 +105,7 @@ class JobTable {
   ScheduledJob* Insert(absl::string_view name);
 
   size_t room_;
+  size_t with_lock_ = 0;
   bool is_complete_ = true;
   std::deque<ScheduledJob> jobs_;
   absl::flat_hash_map<absl::string_view, ScheduledJob*> by_name_;  // points into `jobs_`

@@ -120,7 +120,7 @@ void AddJobs(const node::JobReport& report, std::string* text) {
   std::string successes;
   std::string failures;
   if (report.all != nullptr) {
-    counts = {{JobState::kFailed, 0}, {JobState::kMissing, 0}, {JobState::kDone, 0}};
+    for (const JobState state : kJobStates) counts[state] = 0;
     for (const ScheduledJob& job : report.all->jobs()) {
       const JobState state = job.StateAt(report.now.value());
       ++counts[state];
@@ -128,12 +128,13 @@ void AddJobs(const node::JobReport& report, std::string* text) {
       const std::string label = absl::StrCat("{name=\"", LabelValue(EscapeName(job.name)), "\"} ");
       absl::StrAppend(&successes, "lockd_job_last_success_timestamp_seconds", label,
                       job.last_success ? job.last_success->marker.timestamp / 1'000 : 0, "\n");
-      absl::StrAppend(&failures, "lockd_job_failed", label, state == JobState::kFailed ? 1 : 0,
-                      "\n");
+      const bool has_failed = state == JobState::kFailed || state == JobState::kLost;
+      absl::StrAppend(&failures, "lockd_job_failed", label, has_failed ? 1 : 0, "\n");
     }
   }
   AddHead("lockd_jobs", "gauge",
-          "Number of scheduled jobs by the label state (done, failed, missing), among those of "
+          "Number of scheduled jobs by the label state (done, running, missing, lost, failed), "
+          "among those of "
           "--metric-jobs and up to 1,000 others that have a marker",
           text);
   for (const auto& [state, count] : counts) {
@@ -145,7 +146,8 @@ void AddJobs(const node::JobReport& report, std::string* text) {
           text);
   text->append(successes);
   AddHead("lockd_job_failed", "gauge",
-          "1 if the last run of a job of --metric-jobs has failed, else 0, by the label name",
+          "1 if the last run of a job of --metric-jobs has failed or lost its lock, else 0, by the "
+          "label name",
           text);
   text->append(failures);
 }

@@ -1,6 +1,7 @@
 #include "server/http/site.h"
 
 #include <algorithm>
+#include <deque>
 #include <iterator>
 #include <optional>
 #include <tuple>
@@ -94,12 +95,18 @@ Json LongestHoldsToJson(const node::Diagnostics& diagnostics) {
 Json JobsToJson(const node::JobReport& report) {
   const int64_t now = report.now.value();
   std::vector<std::tuple<JobState, absl::string_view, const ScheduledJob*>> jobs;
-  jobs.reserve(report.readable.size());
+  std::deque<ScheduledJob> without_locks;
+  for (const ScheduledJob* markers : report.markers_readable) {
+    ScheduledJob& job = without_locks.emplace_back(*markers);
+    job.lock = {};
+    jobs.emplace_back(job.StateAt(now), job.name, &job);
+  }
   for (const ScheduledJob* job : report.readable)
     jobs.emplace_back(job->StateAt(now), job->name, job);
   std::sort(jobs.begin(), jobs.end());
   Json listed = Json::array();
-  Json counts = {{"failed", 0}, {"missing", 0}, {"done", 0}};
+  Json counts;
+  for (const JobState state : kJobStates) counts[std::string(ToString(state))] = 0;
   for (const auto& [state, name, job] : jobs) {
     Json& count = counts[std::string(ToString(state))];
     count = count.get<int>() + 1;

@@ -62,8 +62,9 @@ struct JobReport {
   // Immutable, so another thread may read it. Null before the first scan has ended. It is not
   // filtered by the policy: show only its totals, and the jobs that the configuration names.
   std::shared_ptr<const JobTable> all;
-  std::vector<const ScheduledJob*> readable;  // points into `all`
-  bool is_complete = true;                    // false if `readable` may lack a job
+  std::vector<const ScheduledJob*> readable;            // points into `all`
+  std::vector<const ScheduledJob*> markers_readable{};  // the same, but their `lock` is not
+  bool is_complete = true;                              // false if these two may lack a job
   WallTime now;
 };
 

@@ -4,11 +4,11 @@
  * @typedef {{session_id: string, owner_id: string}} Owner
  * @typedef {Owner & {mode: string, permits: number | null, of: number | null}} Claim
  * @typedef {Claim & {token: string | null, timestamp: number, expiration_time: number, value: string | null,
- *   state: "held" | "reserved" | "delayed" | "revoked"}} Hold
+ *   state: "held" | "reserved" | "delayed" | "revoked", is_lock_delay?: true}} Hold
  * @typedef {Claim & {position: number, acquire_id: string, waiting_ms: number, is_convert: boolean, is_absent: boolean,
  *   blocked_by: Owner & {position: number | null, token: string | null, mode: string} | null}} Waiter
  * @typedef {{lock_id: string, status: "free" | "held" | "delayed", holds: number, holders: Hold[], waiters: number,
- *   previous: string, permits_in_use: number | null}} Lock
+ *   previous: string, permits_in_use: number | null, restore_delay_until?: number}} Lock
  * @typedef {Lock & {queue: Waiter[]}} ExplainedLock
  * @typedef {Owner & {event: string, lock_id: string, token: string | null, mode: string, permits: number | null,
  *   reason: string | null}} LockEvent
@@ -23,9 +23,9 @@
  * @typedef {{node_id: string, role: string, leader_id: string | null, cluster_name: string, version: string,
  *   term: number, locks: number, waiters: number, sessions: number, rss_bytes: number, disk_free_bytes: number,
  *   members: Member[], notices: string[], problems: {message: string, unusable: boolean}[]}} NodeStatus
- * @typedef {{period: string, timestamp: number}} JobRun
- * @typedef {{lock_id: string, state: "done" | "failed" | "missing", last_success: JobRun | null,
- *   last_failure: JobRun | null, deadline: number | null}} Job
+ * @typedef {{period: string, timestamp: number, owner_id: string}} JobRun
+ * @typedef {{lock_id: string, state: "done" | "running" | "missing" | "lost" | "failed", last_success: JobRun | null,
+ *   last_failure: JobRun | null, deadline: number | null, running: Omit<JobRun, "period"> | null}} Job
  * @typedef {{node: NodeStatus, followers: {node_id: string, lag_entries: number}[], contended: Lock[],
  *   contended_error: string | null, lost: (LockEvent & {timestamp: number})[],
  *   delayed_locks: number, jobs: {listed: Job[], counts: Record<Job["state"], number>, is_complete: boolean},

@@ -1,9 +1,12 @@
 """How lockctl, the web UI's data and the metrics report scheduled jobs, on real nodes."""
 import json
+import os
+import signal
 import subprocess
 import time
 import unittest
 
+from lockctl_runs import HOLD, STEADY, Run
 from nodes import BIN, Cluster, SecureCluster, eventually
 
 FLAGS = ("--segment-bytes=1MiB", r'--metric-jobs=report, billing/never, a"\x2c\xff')
@@ -30,9 +33,10 @@ def overview(cluster, tls=None):
 
 class JobsTest(unittest.TestCase):
     def check_report(self, cluster, state):
-        self.assertEqual(listed(cluster, "report"), (0 if state == "done" else 1, {"report": state}))
+        self.assertEqual(listed(cluster, "report"), (0 if state in ("done", "running") else 1, {"report": state}))
         self.assertTrue(eventually(lambda: states(overview(cluster)["listed"]).get("report") == state))
-        self.assertEqual(cluster.metric(0, FAILED), state == "failed")
+        self.assertGreaterEqual(cluster.metric(0, f'jobs{{state="{state}"}}'), 1)
+        self.assertEqual(cluster.metric(0, FAILED), state in ("failed", "lost"))
 
     def test_a_job_is_missing_then_done_then_failed_also_after_a_restart(self):
         cluster = Cluster(self, 1, *FLAGS)
@@ -50,7 +54,7 @@ class JobsTest(unittest.TestCase):
 
         mark(cluster, "report/failed/2", "24h")
         self.check_report(cluster, "failed")
-        self.assertRegex(cluster.lockctl("jobs").stdout, r"^JOB +STATE +PERIOD .*\nreport +failed +2( +20\S+Z){3}\n$")
+        self.assertRegex(cluster.lockctl("jobs").stdout, r"^JOB +STATE +PERIOD .*\nreport +failed +2( +20\S+Z){3} +\S+\n$")
         self.assertEqual([cluster.metric(0, f'jobs{{state="{state}"}}') for state in ("done", "failed", "missing")], [0, 1, 2])
 
         cluster.ask("snapshot", "take")
@@ -61,6 +65,37 @@ class JobsTest(unittest.TestCase):
         self.assertEqual(cluster.metric(0, LAST_SUCCESS), success)
         cluster.ask("once", "report", "--period=2", "--keep=72h", "--", "true")
         self.check_report(cluster, "done")
+
+    def test_a_run_that_is_killed_is_lost_until_another_one_begins(self):
+        cluster = Cluster(self, 1, *FLAGS)
+
+        def start(owner, *flags):
+            return Run(self, cluster, "once", "report", "--period=2", "--keep=72h", f"--owner={owner}", *flags, *HOLD).expect("up")
+
+        cluster.ask("once", "report", "--period=1", "--keep=72h", "--owner=host-a", "--", "true")
+        run = start("host-b", "--ttl=2m")
+        self.check_report(cluster, "running")
+        self.assertRegex(cluster.ask("jobs"), r"\nreport +running +- .* host-b\n")
+        self.assertEqual(listed(cluster, "report", "--within=1ms"), (1, {"report": "missing"}))
+        os.killpg(run.process.pid, signal.SIGKILL)
+        self.assertTrue(eventually(lambda: "free" in cluster.ask("get", "report")))
+        self.check_report(cluster, "lost")
+        self.assertEqual(listed(cluster), (1, {"report": "lost"}))
+        run = start("host-c", *STEADY)
+        self.check_report(cluster, "running")
+        run.close_input().exits(0)
+        self.check_report(cluster, "done")
+
+    def test_a_marker_keeps_its_owner_after_the_session_is_forgotten(self):
+        cluster = Cluster(self, 1, *FLAGS)
+        cluster.ask("once", "report", "--period=1", "--keep=72h", "--owner=host-a", "--", "true")
+        cluster.ask("settings", "set", "sessions_max=1")  # New sessions now evict ended ones.
+        for _ in range(3):
+            cluster.ask("lock", "other", "--", "true")
+        self.assertRegex(cluster.ask("jobs"), r"\nreport +done +1 .* host-a\n")
+        self.check_report(cluster, "done")
+        job, = (job for job in overview(cluster)["listed"] if job["lock_id"] == "report")
+        self.assertEqual(job["last_success"]["owner_id"], "host-a")
 
     def test_a_job_stays_missing_after_its_last_marker_has_expired(self):
         cluster = Cluster(self, 1, *FLAGS)
@@ -77,6 +112,9 @@ class JobsTest(unittest.TestCase):
             mark(cluster, name)
         cluster.ask("acquire", "held/done/1", "--ttl=10m", "--lease-file=lease")
         cluster.ask("lock", "shared/done/1", "--shared", "--at-least=1h", "--", "true")
+        crashed = Run(self, cluster, "lock", "tasks/done/42", "--lock-delay=50m", *HOLD).expect("up")
+        os.killpg(crashed.process.pid, signal.SIGKILL)
+        self.assertTrue(eventually(lambda: "delayed" in cluster.ask("get", "tasks/done/42")))
         mark(cluster, "z/done/1")
         everything = {"a": "done", "a/b": "failed", "ab": "done", "z": "done"}
         self.assertEqual(listed(cluster), (1, everything))
@@ -84,9 +122,9 @@ class JobsTest(unittest.TestCase):
         self.assertEqual(listed(cluster, "a/"), (1, {"a": "done", "a/b": "failed"}))
         self.assertEqual(listed(cluster, "a/done/"), (1, {}))
         self.assertTrue(eventually(lambda: "z" in states(overview(cluster)["listed"])))
-        self.assertEqual(overview(cluster)["counts"], {"failed": 1, "missing": 3, "done": 3})
+        self.assertEqual(overview(cluster)["counts"], {"failed": 1, "lost": 0, "missing": 3, "running": 0, "done": 3})
         totals = json.loads(cluster.get(0, "/overview")[1])
-        self.assertEqual((totals["node"]["locks"], totals["delayed_locks"]), (6, 5))
+        self.assertEqual((totals["node"]["locks"], totals["delayed_locks"]), (7, 6))
 
     def test_the_policy_hides_jobs_and_the_metrics_name_only_the_configured_ones(self):
         cluster = SecureCluster(self, 1, *FLAGS)
@@ -96,12 +134,23 @@ class JobsTest(unittest.TestCase):
         self.assertTrue(eventually(lambda: "secret" in states(overview(cluster, cluster.tls("admin"))["listed"])))
         seen = overview(cluster, cluster.tls("billing-1"))
         self.assertEqual(states(seen["listed"]), {"billing/invoices": "done", "billing/never": "missing"})
-        self.assertEqual(seen["counts"], {"failed": 0, "missing": 1, "done": 1})
+        self.assertEqual(seen["counts"], {"failed": 0, "lost": 0, "missing": 1, "running": 0, "done": 1})
         self.assertEqual(listed(cluster, who="billing-1"), (0, {"billing/invoices": "done"}))
         self.assertIn("only what the policy lets you read", cluster.lockctl("jobs", who="billing-1").stderr)
         self.assertEqual(cluster.lockctl("jobs", "secret", who="billing-1").returncode, 4)
         self.assertEqual(cluster.metric(0, FAILED), 0)
         self.assertNotRegex(cluster.get(0, "/metrics")[1], "secret|invoices")
+
+    def test_the_right_to_read_the_markers_does_not_reveal_the_holder(self):
+        cluster = SecureCluster(self, 1, *FLAGS)
+        cluster.set_policy('[[rule]]\nwho = ["shop"]\nmay = ["read"]\nnames = ["report/"]\n')
+        mark(cluster, "report/done/1")
+        cluster.ask("acquire", "report", "--ttl=10m", "--owner=secret-host", "--lease-file=lease")
+        self.assertTrue(eventually(lambda: states(overview(cluster, cluster.tls("admin"))["listed"])["report"] == "running"))
+        seen = overview(cluster, cluster.tls("shop"))["listed"]
+        self.assertEqual([(job["state"], job["running"]) for job in seen], [("done", None)])
+        self.assertEqual(listed(cluster, "report", who="shop"), (0, {"report": "done"}))
+        self.assertIn("only what the policy lets you read", cluster.lockctl("jobs", "report", who="shop").stderr)
 
     def test_bad_names_are_refused(self):
         for names, reason in (("jobs/*", "no wildcards"), ("n" * 129, "at most 128"),

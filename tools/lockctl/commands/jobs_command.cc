@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <iostream>
 #include <optional>
 #include <utility>
@@ -26,12 +27,14 @@ namespace lockd::lockctl {
 namespace {
 
 constexpr char kJobsAbout[] =
-    "Shows how the jobs of `once` went. A job has failed if its last run did, and is missing if it "
-    "has no success by its deadline. Otherwise it is done.\n\n"
+    "Shows how the jobs of `once` went. A job has failed if its last run did, is lost if that run "
+    "died or lost its lock, and is missing if it has no success by its deadline. Otherwise it is "
+    "running or done.\n\n"
     "  lockctl jobs                      show all jobs that have a marker\n"
     "  lockctl jobs billing/             show the jobs below a prefix\n"
     "  lockctl jobs report --within 26h  check one job, even if it has no marker\n\n"
-    "The exit status is 0 if all listed jobs are done, and 1 if one is not, or if none is listed.";
+    "The exit status is 0 if all listed jobs are done or running, and 1 if one is not, or if none "
+    "is listed.";
 
 // Keeps the markers from the pages of a list.
 class MarkerReader final : public PageTaker<LockRecord> {
@@ -43,15 +46,16 @@ class MarkerReader final : public PageTaker<LockRecord> {
   }
 
   [[nodiscard]] const std::string& prefix() const { return prefix_; }
+  [[nodiscard]] JobTable& table() { return *table_; }
 
   absl::Status Add(std::vector<LockRecord> page) override {
     for (const LockRecord& lock : page) {
       const HoldRecord hold = FirstHold(lock);
-      if (!hold.is_closed || hold.mode != LockMode::kExclusive) continue;
+      if (!hold.is_closed || hold.is_lock_delay || hold.mode != LockMode::kExclusive) continue;
       const std::optional<MarkerName> name = ParseMarkerName(lock.lock_id);
       // A prefix such as NAME/done/ has only a part of the markers of a job.
       if (!name || name->job.size() + 1 < prefix_.size()) continue;
-      table_->Add(*name, {hold.token, hold.timestamp, hold.expiration_time});
+      table_->Add(*name, {hold.token, hold.timestamp, hold.expiration_time, hold.owner_id});
     }
     return absl::OkStatus();
   }
@@ -80,6 +84,27 @@ class MarkerReader final : public PageTaker<LockRecord> {
   std::optional<JobTable> table_;
 };
 
+JobLock JobLockOf(const LockRecord& lock) {
+  JobLock job{.holder = std::nullopt, .was_lost = lock.previous != HoldEnd::kReleased};
+  if (lock.held && !lock.is_delayed && !FirstHold(lock).is_reserved) {
+    job.holder = {lock.owner_id, lock.timestamp};
+  }
+  return job;
+}
+
+// Reads the locks of the jobs one after the other. A list lacks those that are free.
+void ReadJobLocks(Client& client, const ReadOptions& options, MarkerReader& reader,
+                  const std::function<void(absl::Status)>& done) {
+  const ScheduledJob* const job = reader.table().NextWithoutLock();
+  if (job == nullptr) return done(absl::OkStatus());
+  client.GetLock(job->name, options, [&, done](const absl::StatusOr<LockRecord>& lock) {
+    if (!lock.ok() && !absl::IsPermissionDenied(lock.status())) return done(lock.status());
+    if (!lock.ok()) reader.MarkFiltered();
+    reader.table().SetNextLock(lock.ok() ? JobLockOf(*lock) : JobLock{});
+    ReadJobLocks(client, options, reader, done);
+  });
+}
+
 struct JobList {
   std::vector<const ScheduledJob*> jobs;
   int64_t now = 0;
@@ -96,23 +121,31 @@ struct JobList {
     const auto time_of = [](const std::optional<ScheduledJob::Run>& run) {
       return run ? ShownTime(run->marker.timestamp) : "-";
     };
-    Table table({"JOB", "STATE", "PERIOD", "LAST SUCCESS", "LAST FAILURE", "DEADLINE"}, screen,
-                {2, 0}, {5, 4});
+    const auto text_of = [&screen](const std::string& text) {
+      return text.empty() ? "-" : cli::Shown(text, screen);
+    };
+    Table table({"JOB", "STATE", "PERIOD", "LAST SUCCESS", "LAST FAILURE", "DEADLINE", "OWNER"},
+                screen, {6, 2, 0}, {5, 4});
     for (const ScheduledJob* job : jobs) {
       const JobState state = job->StateAt(now, within_ms);
       const auto& last = state == JobState::kFailed ? job->last_failure : job->last_success;
       const std::optional<int64_t> deadline = job->Deadline(within_ms);
-      table.Add({cli::Shown(job->name, screen), std::string(ToString(state)),
-                 last ? cli::Shown(last->key, screen) : "-", time_of(job->last_success),
-                 time_of(job->last_failure), deadline ? ShownTime(*deadline) : "-"});
+      std::string period = last ? last->key : "";
+      std::string owner = last ? last->marker.owner_id : "";
+      // No marker describes these runs.
+      if (state == JobState::kRunning || state == JobState::kLost) period = owner = "";
+      if (state == JobState::kRunning) owner = job->lock.holder->owner_id;
+      table.Add({cli::Shown(job->name, screen), std::string(ToString(state)), text_of(period),
+                 time_of(job->last_success), time_of(job->last_failure),
+                 deadline ? ShownTime(*deadline) : "-", text_of(owner)});
     }
     const std::string rows = table.Take();
     return rows + table.Footnote();
   }
 
-  [[nodiscard]] bool AreDone() const {
+  [[nodiscard]] bool AreWell() const {
     return !jobs.empty() && std::all_of(jobs.begin(), jobs.end(), [this](const ScheduledJob* job) {
-      return job->StateAt(now, within_ms) == JobState::kDone;
+      return job->StateAt(now, within_ms) >= JobState::kRunning;
     });
   }
 };
@@ -133,7 +166,11 @@ CLI::App& JobsCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 int JobsCommand::Run(const Arguments& arguments) const {
   MarkerReader reader(name);
   const auto status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
-    ReadLockPages(client, reader.prefix(), &reader, arguments.read, std::move(done));
+    ReadLockPages(client, reader.prefix(), &reader, arguments.read,
+                  [&, done](const absl::Status& listed) {
+                    if (!listed.ok()) return done(listed);
+                    ReadJobLocks(client, arguments.read, reader, done);
+                  });
   });
   if (!status.ok()) return Report(arguments, status);
   const JobList list{reader.Sorted(), absl::ToUnixMillis(absl::Now()), within.count()};
@@ -145,7 +182,7 @@ int JobsCommand::Run(const Arguments& arguments) const {
   };
   if (list.jobs.empty()) ExplainEmptyList(arguments, name);
   if (std::ranges::none_of(list.jobs, has_run)) WarnOfPattern(arguments, name);
-  return list.AreDone() ? kExitOk : kExitNoSuch;
+  return list.AreWell() ? kExitOk : kExitNoSuch;
 }
 
 }  // namespace lockd::lockctl

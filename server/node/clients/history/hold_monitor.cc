@@ -33,6 +33,17 @@ LongHold LongHoldOf(const state::Tables& tables, const state::HoldRecord& hold) 
           .waiters = lock.waiter_count};
 }
 
+JobLock JobLockOf(const state::Tables& tables, absl::string_view name) {
+  JobLock job{.holder = std::nullopt, .was_lost = tables.LastEndOf(name).end != HoldEnd::kReleased};
+  const state::LockSlot lock = tables.locks.Find(name);
+  if (lock == state::kNoRecord || tables.locks[lock].first_hold == state::kNoRecord) return job;
+  const state::HoldRecord* const hold = GrantedHoldAt(tables.locks, tables.locks[lock].first_hold);
+  if (hold != nullptr && !tables.IsRestored(*hold)) {
+    job.holder = {tables.sessions[hold->session_slot].owner_id, hold->granted_wall.value()};
+  }
+  return job;
+}
+
 }  // namespace
 
 HoldMonitor::HoldMonitor(std::vector<std::string> prefixes, std::vector<std::string> expected_jobs,
@@ -77,7 +88,7 @@ size_t HoldMonitor::Scan(LocalTime now, const state::Tables& tables) {
   size_t work = 0;
   if (next_jobs_ == nullptr) {
     StartPass();
-    work = kMarkerWork * expected_jobs_.size();
+    work = kMarkerWork * expected_jobs_.size() + ReadJobLocks(tables);
   }
   for (; work < kHoldsPerStep && next_slot_ < end; ++work) {
     const state::HoldSlot slot(next_slot_);
@@ -131,10 +142,20 @@ size_t HoldMonitor::ExamineDelayed(absl::string_view name, const state::HoldReco
   if (hold.spec.mode != LockMode::kExclusive) return 0;
   const size_t work = name.size() / kParsedBytesPerWork;
   const std::optional<MarkerName> marker = ParseMarkerName(name);
-  if (!marker) return work;
+  if (!marker || tables.IsLockDelay(hold)) return work;
   const WallTime expires = tables.wall_time + (hold.deadline() - tables.time);
-  next_jobs_->Add(*marker, {hold.token, hold.granted_wall.value(), expires.value()});
-  return work + kMarkerWork;
+  next_jobs_->Add(*marker,
+                  {hold.token, hold.granted_wall.value(), expires.value(), tables.OwnerOf(hold)});
+  return work + kMarkerWork + ReadJobLocks(tables);
+}
+
+size_t HoldMonitor::ReadJobLocks(const state::Tables& tables) {
+  size_t work = 0;
+  while (const ScheduledJob* const job = next_jobs_->NextWithoutLock()) {
+    work += kMarkerWork + 2 * job->name.size() / kHashedBytesPerWork;
+    next_jobs_->SetNextLock(JobLockOf(tables, job->name));
+  }
+  return work;
 }
 
 void HoldMonitor::OnStateReplaced() {
@@ -190,8 +211,13 @@ JobReport HoldMonitor::ReportJobs(const Rights& rights, WallTime now) const {
         report.is_complete = false;
         break;
       }
-      // The right to read this folder covers all markers of the job.
+      // The right to read this folder covers all markers of the job, but not its lock.
       if (!rights.Allow(Verb::kRead, folder.assign(job.name).append("/"))) continue;
+      searches += rights.searches_per_check();
+      if (!rights.Allow(Verb::kRead, job.name)) {
+        report.markers_readable.push_back(&job);
+        continue;
+      }
     }
     report.readable.push_back(&job);
   }

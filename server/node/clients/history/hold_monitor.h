@@ -79,6 +79,8 @@ class HoldMonitor {
   size_t ExamineHeld(absl::string_view name, const state::HoldRecord& hold, state::HoldSlot slot);
   size_t ExamineDelayed(absl::string_view name, const state::HoldRecord& hold,
                         const state::Tables& tables);
+  // Reads the locks of the jobs that are new in this pass.
+  size_t ReadJobLocks(const state::Tables& tables);
 
   const raft::Index replayed_through_;
   const std::vector<std::string> expected_jobs_;

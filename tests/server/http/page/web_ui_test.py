@@ -11,7 +11,7 @@ import urllib.parse
 
 import lockd
 from browser import Browser, Proxy
-from lockctl_runs import STEADY, Run
+from lockctl_runs import HOLD, STEADY, Run
 from nodes import BIN, TIMEOUT, Cluster, SecureCluster, TidyClient, eventually
 
 MARKUP = '<script>document.title="x"</script><img src=x onerror=alert(1)>'
@@ -442,7 +442,7 @@ class ClusterTest(PageTest):
         self.assertEqual(browser.texts(".tiles dd")[:2], ["0", "3"])  # held, and delayed
         self.assertEqual(browser.texts("tr:has([data-label='Last success']) :is(td.main, .badge)"),
                          ["report", "failed", "payroll", "missing", "backup", "done"])
-        browser.wait_for("ago (period 2030-01-15)")
+        browser.wait_for("period 2030-01-15 by")
         browser.emulate(1200, 1300)
         self.picture("jobs")
         browser.click("backup")
@@ -453,6 +453,32 @@ class ClusterTest(PageTest):
         browser.wait_for("The job backup finished period 2030-01-15")
         self.assertEqual(browser.texts(".heading .badge.good"), ["done"])
         self.picture("marker")
+
+    def test_a_job_shows_who_ran_it_and_is_not_green_after_a_crash(self):
+        cluster = Cluster(self, 1)
+        once = "once", "report", "--keep=72h", "--ttl=2m"
+        cluster.ask(*once, "--period=1", "--owner=host-a", "--", "true")
+        cluster.ask("settings", "set", "sessions_max=2")  # New sessions now evict ended ones.
+        for _ in range(5):
+            cluster.ask("lock", "other", "--", "true")
+        run = Run(self, cluster, *once, "--period=2", "--owner=host-<b>", *HOLD).expect("up")
+        browser.open(f"http://{cluster.sites[0]}/")
+        browser.wait_for("1 running")
+        self.assertRegex(browser.texts("[data-label=State]")[-1], r"running\s*started at \d+:\d\d:\d\d.* by host-<b>")
+        self.assertRegex(browser.texts("[data-label='Last success']")[0], r"\d:\d\d:\d\d.*ago\)\s*period 1 by host-a")
+        self.picture("running-job")
+        run.process.kill()
+        browser.wait_for("lost", "[data-label=State] .badge.bad")
+
+    def test_a_lock_delay_is_no_marker(self):
+        cluster = Cluster(self, 1)
+        Run(self, cluster, "lock", "tasks/done/42", "--lock-delay=50m", *HOLD).expect("up").process.kill()
+        browser.open(f"http://{cluster.sites[0]}/#tasks/done/42")
+        browser.wait_for("blocks the name for another")
+        cluster.ask("lock", "real/done/1", "--at-least=1h", "--", "true")
+        browser.open(f"http://{cluster.sites[0]}/#/")
+        browser.wait_for("1 done")
+        self.assertEqual(browser.texts("tr:has([data-label='Last success']) td.main"), ["real"])
 
     def test_a_visitor_signs_in_and_sees_only_what_the_policy_allows(self):
         cluster = SecureCluster(self, 1)
