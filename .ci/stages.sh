@@ -74,7 +74,7 @@ stage_names() { test_with_adapters tests/conformance/host_names_test.py; }
 # Scheduled jobs in all languages.
 stage_once() {
   local name
-  for name in results periods schedulers year; do python_test "tests/once/${name}_test.py"; done
+  for name in results clocks periods schedulers year; do python_test "tests/once/${name}_test.py"; done
 }
 
 # A sample of the table of how a hold ends, in all interfaces.

@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "client/driver/validity.h"
 #include "protocol/base/text.h"
 #include "protocol/limits.h"
 
@@ -79,11 +80,13 @@ absl::StatusOr<Period> Period::Make(const std::string& name, std::chrono::millis
         "as the date, or use the option \"every\""));
   }
   milliseconds age(0);
+  std::optional<milliseconds> start;
   if (key.empty()) {
     const auto since_epoch = std::chrono::floor<milliseconds>(now.time_since_epoch());
     const milliseconds early = std::min(kEarlyMax, every / 10);
     age = (since_epoch + early) % every - early;
-    key = PeriodKey(since_epoch - age);
+    start = since_epoch - age;
+    key = PeriodKey(*start);
     if (keep.count() == 0) keep = std::min(kKeptPeriods * every, kLongest);
   }
   const milliseconds least = std::max(every, milliseconds(1));
@@ -105,7 +108,8 @@ absl::StatusOr<Period> Period::Make(const std::string& name, std::chrono::millis
                 .length = every.count() > 0 ? every : std::max(keep / kKeptPeriods, least),
                 .starts_in = std::max(-age, milliseconds(0)),
                 .keep = keep,
-                .deadline = BootClock::now() - age + keep};
+                .deadline = BootClock::now() - age + keep,
+                .start = start};
 }
 
 std::string Period::WhyTooLate() const {
@@ -113,6 +117,25 @@ std::string Period::WhyTooLate() const {
   return absl::StrCat("the job did not run, because the marker ", EscapeName(marker),
                       " may have expired during the wait; keep it for longer than ",
                       FormatDurationMs(keep.count()));
+}
+
+std::vector<Period::RecentMarker> Period::RecentMarkers(const DistributedLock& probe) const {
+  const std::chrono::milliseconds cluster(StateOf(probe)->leader_time.value());
+  if (!start.has_value() || cluster.count() == 0) return {};
+  const std::chrono::milliseconds current = cluster - cluster % length;
+  if (cluster - *start < keep && *start - (current + length) < keep) return {};
+  const auto lag = std::chrono::round<std::chrono::seconds>(
+      cluster - std::chrono::system_clock::now().time_since_epoch());
+  std::vector<RecentMarker> markers;
+  for (const std::chrono::milliseconds recent : {current, current - length}) {
+    const std::string name = absl::StrCat(absl::StripSuffix(marker, key), PeriodKey(recent));
+    markers.push_back({name, absl::StrCat("the job did not run, because this host's clock is ",
+                                          std::chrono::abs(lag).count(), " s ",
+                                          lag.count() < 0 ? "ahead of" : "behind",
+                                          " the cluster's, by which the job has just run (",
+                                          EscapeName(name), "); synchronize the clocks")});
+  }
+  return markers;
 }
 
 std::string Period::DoubtOfKey() const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include <lockd/boot_clock.h>
 #include "absl/cleanup/cleanup.h"
@@ -114,6 +115,17 @@ void MarkFailure(const BlockingSession& session, const internal::Period& period)
   if (reserve.granted()) (void)session.Acquire(period.failure_marker, period.FailureOptions());
 }
 
+// Tries the marker, and keeps trying during an outage for as long as the caller may wait.
+AcquireResult Probe(const BlockingSession& session, const DistributedLock& lock,
+                    const std::string& marker, const std::function<bool()>& may_wait) {
+  AcquireResult probe = session.Acquire(marker, internal::Period::kProbe);
+  while (probe.status == AcquireStatus::kUnavailable && lock.held() && may_wait()) {
+    WarnOfRetry(lock, "check", marker, probe);
+    probe = session.Acquire(marker, internal::Period::kProbe);
+  }
+  return probe;
+}
+
 PeriodResult RunIfDue(const BlockingSession& session, const AcquireResult& turn,
                       const internal::Period& period, const PeriodJob& job,
                       const std::function<bool()>& may_wait) {
@@ -121,16 +133,19 @@ PeriodResult RunIfDue(const BlockingSession& session, const AcquireResult& turn,
     return {PeriodStatus::kRunsElsewhere, "the job is still running elsewhere"};
   }
   if (!turn.granted()) return PeriodNotStarted(turn.ToStatus());
-  AcquireResult probe = session.Acquire(period.marker, internal::Period::kProbe);
-  while (probe.status == AcquireStatus::kUnavailable && turn.lock.held() && may_wait()) {
-    WarnOfRetry(turn.lock, "check", period.marker, probe);
-    probe = session.Acquire(period.marker, internal::Period::kProbe);
-  }
+  AcquireResult probe = Probe(session, turn.lock, period.marker, may_wait);
   if (probe.status == AcquireStatus::kBusy) return {PeriodStatus::kAlreadyDone, "already done"};
   if (!probe.granted()) return PeriodNotStarted(probe.ToStatus());
+  const std::vector<internal::Period::RecentMarker> markers = period.RecentMarkers(probe.lock);
   session.Release(std::move(probe.lock));
   if (std::string why = period.WhyTooLate(); !why.empty())
     return {PeriodStatus::kTooLate, std::move(why)};
+  for (const internal::Period::RecentMarker& recent : markers) {
+    probe = Probe(session, turn.lock, recent.name, may_wait);
+    if (probe.status == AcquireStatus::kBusy) return {PeriodStatus::kTooLate, recent.why_too_late};
+    if (!probe.granted()) return PeriodNotStarted(probe.ToStatus());
+    session.Release(std::move(probe.lock));
+  }
   if (!turn.lock.held()) return {PeriodStatus::kUnavailable, "the lock was lost before the job"};
 
   absl::Cleanup mark_failure = [&] { MarkFailure(session, period); };  // The job may also throw.

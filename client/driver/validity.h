@@ -155,6 +155,7 @@ struct HoldState {
     validity = state;
     operation = granted.operation;
     previous = granted.grant.previous;
+    leader_time = granted.grant.leader_time;
     hold_deadline.Open(granted.hold_deadline);
     Show(asked.last_mode(), granted.grant);
     if (asked.options.wants_notice) wanted = std::stop_source();
@@ -197,6 +198,7 @@ struct HoldState {
   std::shared_ptr<SessionOwner> session;
   SessionValidityState* validity = nullptr;  // `session` keeps it alive
   client::OperationId operation;
+  WallTime leader_time{};
   HoldEnd previous = HoldEnd::kReleased;
   bool is_blocking = false;  // set by the blocking call that returns the hold
 

@@ -22,7 +22,8 @@ var (
 	ErrDeadlock = errors.New("lockd: deadlock")
 	// ErrLost means that a lock ended before Unlock was called. Another client may hold it now.
 	ErrLost = errors.New("lockd: the lock is lost")
-	// ErrTooLate means that Once has waited so long that the period's marker may have expired.
+	// ErrTooLate means that Once has waited so long that the period's marker may have expired, or
+	// that this host's clock is so wrong that the period would run twice.
 	ErrTooLate = errors.New("lockd: too late for the period")
 	// ErrUnlocked means that Unlock has already been called.
 	ErrUnlocked = errors.New("lockd: the lock is already unlocked")

@@ -57,8 +57,8 @@ func (c *Client) TryOnce(ctx context.Context, name string, period Period, job Jo
 }
 
 func (c *Client) runOnce(ctx context.Context, name string, period Period, job Job, options []Option, isTry bool) (bool, error) {
-	start := c.clock()
-	age, err := period.complete(time.Now())
+	start, now := c.clock(), time.Now()
+	age, err := period.complete(now)
 	if err != nil {
 		return false, err
 	}
@@ -83,7 +83,8 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 	defer func() { lock.unlock(isUnused) }()
 
 	mayWait := func() bool { return !isTry && lock.Err() == nil && c.clock()-start < period.Wait }
-	switch err := c.probe(ctx, marker, mayWait); {
+	clusterMs, err := c.probe(ctx, marker, mayWait)
+	switch {
 	case errors.Is(err, ErrBusy):
 		return false, nil
 	case err != nil:
@@ -91,7 +92,16 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 	case age+c.clock()-start >= period.Keep:
 		return false, fail(ErrTooLate, "the job did not run, because the marker %q may have expired during the wait; "+
 			"use a longer Keep than %v", marker, period.Keep)
-	case lock.Err() != nil:
+	}
+	lag := time.Until(time.UnixMilli(clusterMs))
+	for _, key := range period.recentKeys(now.Add(-age).UnixMilli(), clusterMs) {
+		if _, err := c.probe(ctx, name+"/done/"+key, mayWait); errors.Is(err, ErrBusy) {
+			return false, wrongClock(lag, name+"/done/"+key)
+		} else if err != nil {
+			return false, err
+		}
+	}
+	if lock.Err() != nil {
 		return false, fail(ErrUnavailable, "the job did not run, because lock %q was lost", name).because(lock.Err())
 	}
 	isUnused = false
@@ -115,6 +125,15 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 	return true, nil
 }
 
+func wrongClock(lag time.Duration, marker string) error {
+	side := "behind"
+	if lag < 0 {
+		side = "ahead of"
+	}
+	return fail(ErrTooLate, "the job did not run, because this host's clock is %.0f s %s the cluster's, by which the job "+
+		"has just run (%q); synchronize the clocks", lag.Abs().Seconds(), side, marker)
+}
+
 // warnOfKey logs once for each suspect part of a key, because the rest changes with each period.
 func (c *Client) warnOfKey(key string) {
 	if found := markerInKey.FindStringSubmatch(key); found != nil {
@@ -124,13 +143,18 @@ func (c *Client) warnOfKey(key string) {
 	}
 }
 
-// probe tries the marker in shared mode. During an outage, it keeps trying while mayWait is true.
-func (c *Client) probe(ctx context.Context, marker string, mayWait func() bool) error {
+// probe tries the marker in shared mode, and returns the leader's time of day. During an outage, it
+// keeps trying while mayWait is true.
+func (c *Client) probe(ctx context.Context, marker string, mayWait func() bool) (clusterMs int64, err error) {
 	for {
 		start := time.Now()
-		err := c.touch(ctx, marker, Shared)
+		probe, err := c.TryLock(ctx, marker, Shared)
+		if err == nil {
+			probe.Unlock()
+			return probe.acquire.grant.Timestamp, nil
+		}
 		if !errors.Is(err, ErrUnavailable) || time.Since(start) < c.config.Timeout || !mayWait() { // A quota fails sooner.
-			return err
+			return 0, err
 		}
 	}
 }
@@ -194,7 +218,7 @@ func (p *Period) complete(now time.Time) (age time.Duration, err error) {
 		}
 		early := clamp((p.Every / 10).Truncate(time.Millisecond), 0, earlyMax)
 		age = (time.Duration(now.UnixNano())+early)%p.Every - early
-		p.Key = strings.TrimSuffix(now.Add(-age).UTC().Format("2006-01-02T15:04:05.000"), ".000") + "Z"
+		p.Key = keyOf(now.Add(-age))
 		setDefault(&p.Keep, clamp(keepPeriods*p.Every, 0, atLeastMax))
 	}
 	if least := clamp(p.Every, time.Millisecond, atLeastMax); p.Keep < least || p.Keep > atLeastMax {
@@ -205,6 +229,24 @@ func (p *Period) complete(now time.Time) (age time.Duration, err error) {
 	}
 	setDefault(&p.Wait, p.Keep)
 	return age, nil
+}
+
+// recentKeys returns the periods whose markers must be probed too. There are none unless the clocks
+// of this host and of the cluster differ by more than a marker lasts.
+func (p *Period) recentKeys(startMs, clusterMs int64) []string {
+	everyMs, keepMs := p.Every.Milliseconds(), p.Keep.Milliseconds()
+	if everyMs == 0 || clusterMs == 0 {
+		return nil
+	}
+	currentMs := clusterMs - clusterMs%everyMs
+	if clusterMs-startMs < keepMs && startMs-(currentMs+everyMs) < keepMs {
+		return nil
+	}
+	return []string{keyOf(time.UnixMilli(currentMs)), keyOf(time.UnixMilli(currentMs - everyMs))}
+}
+
+func keyOf(start time.Time) string {
+	return strings.TrimSuffix(start.UTC().Format("2006-01-02T15:04:05.000"), ".000") + "Z"
 }
 
 func checkOnce(name, marker string, options []Option) error {

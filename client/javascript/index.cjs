@@ -1142,6 +1142,7 @@ var PROBE_MS2 = 1e4;
 var STALE_PROBE_MS = PROBE_MS2 + 1e3;
 var INTERVAL = /^(([0-9]{1,9}(\.[0-9]+)?m?s|[0-9]{1,5}(\.[0-9]+)?[mhdw])+|@?(hourly|daily|nightly|weekly|monthly))$/i;
 var unusedLocks = /* @__PURE__ */ new WeakSet();
+var keyOf = (start) => new Date(start).toISOString().replace(".000", "");
 function periodOf({ everyMs, period, keepMs }, now) {
   check(
     everyMs ? period === void 0 : period && typeof period === "string" && keepMs,
@@ -1154,7 +1155,11 @@ function periodOf({ everyMs, period, keepMs }, now) {
   const early = Math.min(EARLY_MS_MAX, Math.floor(every / 10));
   const age = (now + early) % every - early;
   check(every <= keep && keep <= KEEP_MS_MAX, "keepMs must be at least everyMs, and both at most 31 days");
-  return { key: period ?? new Date(now - age).toISOString().replace(".000", ""), keep, age };
+  return { key: period ?? keyOf(now - age), keep, age };
+}
+function recentKeys(start, every, keep, clusterTime) {
+  const current = clusterTime - clusterTime % every;
+  return clusterTime - start < keep && start - (current + every) < keep ? [] : [keyOf(current), keyOf(current - every)];
 }
 function keyWarner(log) {
   const warned = /* @__PURE__ */ new Set();
@@ -1207,21 +1212,28 @@ async function runAndMark(client, lock, job, { name, key, marker, keep, length }
   const marked = await mark(client, lock, marker, keep).catch((error) => error);
   if (marked !== true) throw failure("lost", `the job ran, but the period ${key} is not marked as done, and may run again`, marked);
 }
-async function once(client, name, job, options, warnOfKey) {
+async function once(client, name, job, options, warnOfKey, cluster) {
   checkOptions(options, [...HOLD_OPTIONS, "everyMs", "period", "keepMs", "waitMs"]);
   check(typeof name === "string" && typeof job === "function", "once needs one name and a function");
   const { everyMs, period, keepMs, waitMs, ...holdOptions } = options;
   const elapsed = stopwatch();
-  const { key, keep, age } = periodOf({ everyMs, period, keepMs }, Date.now());
+  const now = Date.now();
+  const { key, keep, age } = periodOf({ everyMs, period, keepMs }, now);
   const marker = `${name}/done/${key}`;
   warnOfKey(key);
   if (age < 0) await (0, import_promises6.setTimeout)(1 - age);
   let hasStarted = false;
   const runUnlessDone = async (lock) => {
     unusedLocks.add(lock);
-    if (!await isDue(client, marker, options.signal, () => lock.held() && elapsed() < (waitMs ?? keep))) return false;
+    const mayWait = () => lock.held() && elapsed() < (waitMs ?? keep);
+    if (!await isDue(client, marker, options.signal, mayWait)) return false;
     if (age + elapsed() >= keep) {
       throw failure("too_late", `the job did not run, because the marker ${marker} may have expired; raise keepMs`);
+    }
+    const lag = cluster.skew_ms ?? 0;
+    for (const recent of everyMs && lag ? recentKeys(now - age, everyMs, keep, Date.now() + lag) : []) {
+      if (await isDue(client, `${name}/done/${recent}`, options.signal, mayWait)) continue;
+      throw failure("too_late", `the job did not run, because this host's clock is ${Math.round(Math.abs(lag) / 1e3)} s ${lag < 0 ? "ahead of" : "behind"} the cluster's, by which the job has just run (${name}/done/${recent}); synchronize the clocks`);
     }
     if (!lock.held()) throw lock.signal.reason;
     hasStarted = true;
@@ -1387,7 +1399,7 @@ var Client = class {
   }
   /** @type {api.Client["once"]} */
   once(name, job, options) {
-    return once(this, name, job, options, this.#warnOfKey);
+    return once(this, name, job, options, this.#warnOfKey, this.#cluster);
   }
   /**
    * Warns of a long wait, once for all that want the same names. Returns a function that ends the wait.

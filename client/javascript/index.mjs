@@ -169,7 +169,7 @@ export class Client {
 
   /** @type {api.Client["once"]} */
   once(name, job, options) {
-    return once(this, name, job, options, this.#warnOfKey);
+    return once(this, name, job, options, this.#warnOfKey, this.#cluster);
   }
 
   /**

@@ -3,6 +3,7 @@ import {setTimeout as sleep} from "node:timers/promises";
 import {failure, finish, stopwatch} from "./core/index.mjs";
 import {HOLD_OPTIONS, check, checkOptions} from "./request.mjs";
 
+/** @import {Cluster} from "./core/cluster.mjs" */
 /** @import {Client, Lock, LockOptions, OnceOptions} from "./types.js" */
 /** @typedef {(lock: Lock, key: string) => unknown} Job */
 /** @typedef {{name: string, key: string, marker: string, keep: number, length: number}} Period */
@@ -18,6 +19,9 @@ const INTERVAL = /^(([0-9]{1,9}(\.[0-9]+)?m?s|[0-9]{1,5}(\.[0-9]+)?[mhdw])+|@?(h
 
 /** @type {WeakSet<Lock>} the locks whose job has not started */
 export const unusedLocks = new WeakSet();
+
+/** @type {(start: number) => string} */
+const keyOf = (start) => new Date(start).toISOString().replace(".000", "");
 
 /**
  * `age` is the time since the start of the period, and is negative for an early call.
@@ -35,7 +39,17 @@ export function periodOf({everyMs, period, keepMs}, now) {
   const early = Math.min(EARLY_MS_MAX, Math.floor(every / 10));
   const age = (now + early) % every - early;
   check(every <= keep && keep <= KEEP_MS_MAX, "keepMs must be at least everyMs, and both at most 31 days");
-  return {key: period ?? new Date(now - age).toISOString().replace(".000", ""), keep, age};
+  return {key: period ?? keyOf(now - age), keep, age};
+}
+
+/**
+ * Returns the periods whose markers must be probed too. There are none unless the clocks of this host and of the cluster differ by
+ * more than a marker lasts.
+ * @type {(start: number, every: number, keep: number, clusterTime: number) => string[]}
+ */
+function recentKeys(start, every, keep, clusterTime) {
+  const current = clusterTime - clusterTime % every;
+  return clusterTime - start < keep && start - (current + every) < keep ? [] : [keyOf(current), keyOf(current - every)];
 }
 
 /**
@@ -120,13 +134,17 @@ async function runAndMark(client, lock, job, {name, key, marker, keep, length}) 
   if (marked !== true) throw failure("lost", `the job ran, but the period ${key} is not marked as done, and may run again`, marked);
 }
 
-/** @type {(client: Client, name: string, job: Job, options: OnceOptions, warnOfKey: (key: string) => void) => Promise<boolean>} */
-export async function once(client, name, job, options, warnOfKey) {
+/**
+ * @type {(client: Client, name: string, job: Job, options: OnceOptions, warnOfKey: (key: string) => void,
+ *   cluster: Pick<Cluster, "skew_ms">) => Promise<boolean>}
+ */
+export async function once(client, name, job, options, warnOfKey, cluster) {
   checkOptions(options, [...HOLD_OPTIONS, "everyMs", "period", "keepMs", "waitMs"]);
   check(typeof name === "string" && typeof job === "function", "once needs one name and a function");
   const {everyMs, period, keepMs, waitMs, ...holdOptions} = options;
   const elapsed = stopwatch();
-  const {key, keep, age} = periodOf({everyMs, period, keepMs}, Date.now());
+  const now = Date.now();
+  const {key, keep, age} = periodOf({everyMs, period, keepMs}, now);
   const marker = `${name}/done/${key}`;
   warnOfKey(key);
   if (age < 0) await sleep(1 - age); // A timer can end a millisecond early.
@@ -134,9 +152,16 @@ export async function once(client, name, job, options, warnOfKey) {
   let hasStarted = false;
   const runUnlessDone = async (/** @type {Lock} */ lock) => {
     unusedLocks.add(lock);
-    if (!await isDue(client, marker, options.signal, () => lock.held() && elapsed() < (waitMs ?? keep))) return false;
+    const mayWait = () => lock.held() && elapsed() < (waitMs ?? keep);
+    if (!await isDue(client, marker, options.signal, mayWait)) return false;
     if (age + elapsed() >= keep) {
       throw failure("too_late", `the job did not run, because the marker ${marker} may have expired; raise keepMs`);
+    }
+    const lag = cluster.skew_ms ?? 0;
+    for (const recent of everyMs && lag ? recentKeys(now - age, everyMs, keep, Date.now() + lag) : []) {
+      if (await isDue(client, `${name}/done/${recent}`, options.signal, mayWait)) continue;
+      throw failure("too_late", `the job did not run, because this host's clock is ${Math.round(Math.abs(lag) / 1000)} s ` +
+        `${lag < 0 ? "ahead of" : "behind"} the cluster's, by which the job has just run (${name}/done/${recent}); synchronize the clocks`);
     }
     if (!lock.held()) throw lock.signal.reason;
     hasStarted = true;

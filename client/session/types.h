@@ -31,7 +31,8 @@ struct Grant {
   FencingToken token;
   FencingToken fence_floor;
   HoldEnd previous = HoldEnd::kReleased;
-  Sequence acquire{};  // the acquire's sequence number, by which the server identifies the hold
+  Sequence acquire{};      // the acquire's sequence number, by which the server identifies the hold
+  WallTime leader_time{};  // when the leader sent the grant; zero if it is unknown
 };
 
 // The fields with which a client identifies itself in each hello.

@@ -39,7 +39,7 @@ public final class Replica {
     } catch (TimeoutException e) {
       return "busy";
     } catch (Once.TooLateException e) {
-      return "late";
+      return "late " + e.getMessage();
     } catch (IllegalArgumentException e) {
       return "refused";
     } catch (LockdException e) {

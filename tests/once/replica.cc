@@ -30,7 +30,9 @@ int main(int argc, char** argv) {
                                        .session = {.ttl = milliseconds(std::stoi(argv[1]))}};
     try {
       const lockd::PeriodResult result = lockd::RunOncePerPeriod(client, "job", options, job);
-      std::cout << kWords.at(static_cast<size_t>(result.status)) << std::endl;
+      std::cout << kWords.at(static_cast<size_t>(result.status));
+      if (result.status == lockd::PeriodStatus::kTooLate) std::cout << ' ' << result.message;
+      std::cout << std::endl;
     } catch (const std::runtime_error&) {
       std::cout << "failed" << std::endl;
     }

@@ -38,7 +38,7 @@ func word(ran bool, err error) string {
 	case errors.Is(err, lockd.ErrBusy):
 		return "busy"
 	case errors.Is(err, lockd.ErrTooLate):
-		return "late"
+		return "late " + err.Error()
 	case errors.Is(err, lockd.ErrInvalid):
 		return "refused"
 	case errors.Is(err, lockd.ErrUnavailable):

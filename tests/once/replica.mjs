@@ -3,7 +3,7 @@ import {createInterface} from "node:readline";
 import {Client} from "../../client/javascript/index.mjs";
 
 /** @type {Record<string, string>} */
-const WORDS = {lost: "unmarked", too_late: "late", invalid: "refused"};
+const WORDS = {lost: "unmarked", invalid: "refused"};
 const client = new Client({endpoints: String(process.env.API_URLS), ttlMs: Number(process.argv[2])});
 const lines = createInterface({input: process.stdin})[Symbol.asyncIterator]();
 
@@ -13,5 +13,6 @@ for await (const line of lines) {
     console.log("start", key, lock.token);
     if ((await lines.next()).value !== "ok") throw Object.assign(new Error(), {code: "failed"});
   }, {...(everyMs ? {everyMs} : {period}), keepMs: keep || undefined, waitMs});
-  console.log(await result.then((ran) => (ran ? "ran" : "done"), (error) => WORDS[error.code] ?? error.code));
+  console.log(await result.then((ran) => (ran ? "ran" : "done"),
+    ({code, message}) => (code === "too_late" ? `late ${message}` : WORDS[code] ?? code)));
 }

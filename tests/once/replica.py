@@ -27,4 +27,4 @@ for key, *times in map(str.split, sys.stdin):
         ran = asyncio.run(client.once("job", async_job, **options)) if is_async else client.once("job", job, **options)
         print("ran" if ran else "done", flush=True)
     except tuple(WORDS) as error:
-        print(WORDS[type(error)], flush=True)
+        print(WORDS[type(error)], error if isinstance(error, lockd.TooLate) else "", flush=True)

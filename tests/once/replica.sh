@@ -16,7 +16,7 @@ while read -r key every keep wait; do
     "1 "* | "137 "*) echo failed ;;
     "2 "*) echo refused ;;
     122* | 123*"may run again"*) echo unmarked ;;
-    123*"may have expired"*) echo late ;;
+    123*"may have expired"* | 123*"host's clock"*) echo late "${messages##*$'\n'}" ;;
     123*) echo unavailable ;;
     124*) echo busy ;;
     *) echo "$messages" ;;

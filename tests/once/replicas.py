@@ -3,7 +3,7 @@
 The last argument of a replica is its TTL. For each line `KEY EVERY KEEP WAIT`, it calls `once`. Times are milliseconds,
 and 0 means absent, or for WAIT a try. The job writes `start PERIOD TOKEN`, and then reads `ok`, `fail`, or `abort` for the
 language's other way to fail, such as a panic. The result is one word: ran, failed, unmarked, done, busy, late,
-unavailable or refused.
+unavailable or refused. The error's message follows `late`.
 """
 import os
 import select
@@ -47,11 +47,13 @@ class Replica:
         return self
 
     def read(self):
-        """Returns the first word of the next line. After `start`, `period` and `token` are set."""
+        """Returns the first word of the next line. After `start`, `period` and `token` are set, and otherwise `message`."""
         self._test.assertTrue(select.select([self._process.stdout], [], [], 2 * TIMEOUT)[0], self._process.args)
         word, *rest = self._process.stdout.readline().decode().split()
         if word == "start":
             self.period, self.token = rest
+        else:
+            self.message = " ".join(rest)
         return word
 
     def expect(self, word):

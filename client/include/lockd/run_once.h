@@ -67,7 +67,7 @@ enum class PeriodStatus : uint8_t {
   // The job did not run in this process:
   kAlreadyDone,
   kRunsElsewhere,  // another run has outlasted `wait`
-  kTooLate,        // the marker may have expired during the wait
+  kTooLate,        // the marker may have expired during the wait, or this host's clock is wrong
   kUnavailable,    // the request failed or was cancelled, or the cluster stopped replying
   kRefused,        // an argument is invalid, or the policy denies the request
 };

@@ -88,13 +88,12 @@ class AsyncClient(BaseClient):
         return has_run
 
     async def _run_if_due(self, due: Period, lock: AsyncLock, job: Callable[[AsyncLock, str], Awaitable[object]]) -> bool:
-        try:
-            while True:
-                with due.probing(lock, self._config.timeout):
-                    async with self.lock(due.marker, wait=0, shared=True):
-                        break
-        except TimedOut:
+        if (cluster_ms := await self._probe(due, lock, due.marker)) is None:
             return False
+        due.check_deadline()
+        for marker, too_late in due.recent_markers(cluster_ms).items():
+            if await self._probe(due, lock, marker) is None:
+                raise too_late
         due.check_start(lock)
         try:
             lazy.check_job(job, await job(lock, due.key), is_blocking=False)
@@ -115,6 +114,16 @@ class AsyncClient(BaseClient):
             except Unavailable:
                 async with self.lock(due.marker, wait=due.outage_wait(lock, self._config.ttl), at_least=due.keep):
                     return True
+
+    async def _probe(self, due: Period, lock: AsyncLock, marker: bytes) -> int | None:
+        """Returns None if the marker exists, and otherwise the leader's time of day."""
+        try:
+            while True:
+                with due.probing(lock, self._config.timeout):
+                    async with self.lock(marker, wait=0, shared=True) as probe:
+                        return probe._acquired_hold().leader_ms
+        except TimedOut:
+            return None
 
     def election(self, name: Name) -> "AsyncElection":
         return AsyncElection(self, arguments.name_bytes(name))

@@ -122,13 +122,12 @@ class Client(BaseClient):
         return has_run
 
     def _run_if_due(self, due: Period, lock: Lock, job: Callable[[Lock, str], object]) -> bool:
-        try:
-            while True:
-                with due.probing(lock, self._config.timeout):
-                    self._touch(due.marker, shared=True)
-                    break
-        except TimedOut:
+        if (cluster_ms := self._probe(due, lock, due.marker)) is None:
             return False
+        due.check_deadline()
+        for marker, too_late in due.recent_markers(cluster_ms).items():
+            if self._probe(due, lock, marker) is None:
+                raise too_late
         due.check_start(lock)
         try:
             lazy.check_job(job, job(lock, due.key), is_blocking=True)
@@ -146,9 +145,19 @@ class Client(BaseClient):
                 self._touch(due.marker, wait=due.outage_wait(lock, self._config.ttl), at_least=due.keep)
         return True
 
-    def _touch(self, marker: bytes, wait: float = 0, shared: bool = False, at_least: float = 0) -> None:
-        """Tries a name and releases it, even if a signal handler raises an exception."""
-        self.locked(marker, wait=wait, shared=shared, at_least=at_least)(lambda: None)()
+    def _probe(self, due: Period, lock: Lock, marker: bytes) -> int | None:
+        """Returns None if the marker exists, and otherwise the leader's time of day."""
+        try:
+            while True:
+                with due.probing(lock, self._config.timeout):
+                    return self._touch(marker, shared=True)
+        except TimedOut:
+            return None
+
+    def _touch(self, marker: bytes, wait: float = 0, shared: bool = False, at_least: float = 0) -> int:
+        """Tries a name and releases it, even if a signal handler raises an exception. Returns the leader's time of day."""
+        guarded = self.locked(marker, wait=wait, shared=shared, at_least=at_least)
+        return guarded(lambda: CURRENT_LOCK.get()._acquired_hold().leader_ms)()
 
     def election(self, name: Name) -> "Election":
         return Election(self, arguments.name_bytes(name))

@@ -18,7 +18,7 @@ class TimedOut(LockdError):
 
 
 class TooLate(LockdError):
-    """`once` has not run its job, because it has waited so long that the period's marker may have expired."""
+    """`once` has not run its job, because the period's marker may have expired during the wait, or the clock is wrong."""
 
 
 class Unavailable(LockdError):

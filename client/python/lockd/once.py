@@ -44,12 +44,14 @@ class Period:
         if (every is None) == (key is None) or (every is None and keep is None):
             raise TypeError("once() needs either every, or period and keep")
         start, length, age_ms = clock.now(), 0.001, 0
+        self._start_ms: int | None = None  # since the epoch; set only with `every`
         if key is None:
             length = arguments.seconds("every", every, 0.001, _KEEP_MAX)
             now_ms, every_ms = time.time_ns() // 1_000_000, round(1000 * length)
             early_ms = min(_EARLY_MS_MAX, every_ms // 10)
             age_ms = (now_ms + early_ms) % every_ms - early_ms
-            key, start = key_of(now_ms - age_ms), start - age_ms / 1000
+            self._start_ms = now_ms - age_ms
+            key, start = key_of(self._start_ms), start - age_ms / 1000
         self.key = key
         self.starts_in = max(0, -age_ms / 1000)
         self.keep = (min(_KEEP_PERIODS * length, _KEEP_MAX) if keep is None
@@ -75,11 +77,29 @@ class Period:
             if not (lock.held and start + timeout / 2 <= clock.now() < self._waits_until):  # A quota fails at once.
                 raise
 
-    def check_start(self, lock: BaseLock) -> None:
-        """Raises unless the absence of the marker proves that the job is due."""
+    def check_deadline(self) -> None:
+        """Raises if the call has waited so long that the absence of the marker proves nothing."""
         if clock.now() >= self._deadline:
             raise TooLate(f"the job did not run, because the marker '{one_line(records.decode(self.marker))}' may have expired "
                           f"during the wait: use a longer keep than {self.keep:g} s")
+
+    def recent_markers(self, cluster_ms: int) -> dict[bytes, TooLate]:
+        """Returns further markers to probe if the clocks differ by more than a marker lasts, each with the error if it exists."""
+        if self._start_ms is None or not cluster_ms:
+            return {}
+        every_ms, keep_ms = round(1000 * self.length), round(1000 * self.keep)
+        current_ms = cluster_ms - cluster_ms % every_ms
+        if cluster_ms - self._start_ms < keep_ms and self._start_ms - (current_ms + every_ms) < keep_ms:
+            return {}
+        lag = round(cluster_ms / 1000 - time.time())
+        markers = (self.marker.removesuffix(self.key.encode()) + key_of(ms).encode() for ms in (current_ms, current_ms - every_ms))
+        return {marker: TooLate(f"the job did not run, because this host's clock is {abs(lag)} s "
+                                f"{'ahead of' if lag < 0 else 'behind'} the cluster's, by which the job has just run "
+                                f"('{one_line(records.decode(marker))}'); synchronize the clocks") for marker in markers}
+
+    @staticmethod
+    def check_start(lock: BaseLock) -> None:
+        """Raises unless the lock is still held."""
         if not lock.held:
             raise Unavailable(f"the job did not run, because lock '{lock._spec.shown}' was lost")
         lock._is_unused = False

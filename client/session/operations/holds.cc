@@ -23,7 +23,8 @@ Holding HoldingOf(const pb::Grant& grant, Sequence acquire_id) {
   return {.grant = {.token = FencingToken(grant.token()),
                     .fence_floor = FencingToken(grant.fence_floor()),
                     .previous = FromWire(grant.previous()),
-                    .acquire = acquire_id},
+                    .acquire = acquire_id,
+                    .leader_time = WallTime(grant.timestamp())},
           .granted_at = ToClusterTime(grant.granted_time_ms()),
           .ends_at = ToClusterTime(grant.hold_deadline_ms()),
           .is_wanted = grant.is_wanted()};

@@ -120,6 +120,10 @@ class Cluster:
     def prepare(self) -> None:
         """A hook that runs before the nodes start."""
 
+    def command(self, *words: str) -> list[str]:
+        """A hook that can wrap the command line of a node."""
+        return list(words)
+
     def identity(self, who: str) -> dict[str, str]:
         return {}
 
@@ -132,8 +136,8 @@ class Cluster:
         if "--join" in by_name or "--peers=" in flags:
             del by_name["--peers"]
         with open(self.folder / f"output{node}", "ab") as output:
-            self.nodes[node] = Node(self._test, self.folder, (programs or BIN) / "lockd", *by_name.values(), log=f"log{node}",
-                                    stdout=output)
+            self.nodes[node] = Node(self._test, self.folder, *self.command(str((programs or BIN) / "lockd"), *by_name.values()),
+                                    log=f"log{node}", stdout=output)
 
     def stop(self, node: int) -> None:
         self.nodes[node].stop()

@@ -20,8 +20,8 @@ constexpr char kOnceAbout[] =
     "The command runs as it does under `lockctl lock`, and also gets LOCKD_PERIOD. Only status 0, "
     "without a signal to stop, marks the period as done. If it is already done, lockctl exits with "
     "0. If the command exits with 0 but the period is not marked, or if the marker may have "
-    "expired "
-    "during the wait, lockctl exits with 123.";
+    "expired during the wait, lockctl exits with 123. So it does with --every if this host's clock "
+    "is so wrong that the period would run twice.";
 
 }  // namespace
 

@@ -91,6 +91,8 @@ class LockRun {
   void Acquire();
   void ResumeWait();
   void OnAcquired(Hold hold, std::optional<int> failure);
+  void Probe();
+  [[nodiscard]] const std::string& ProbedName() const;
   void OnProbed(AcquireResult probe);
   void StartCommand();
   [[nodiscard]] DeathReport MakeDeathReport() const;
@@ -119,6 +121,8 @@ class LockRun {
   Interrupt interrupt_;
   std::optional<boost::asio::steady_timer> exit_timer_;
   Phase phase_ = Phase::kAcquiring;
+  // In kProbing, the markers that remain after the period's own. Empty while that one is probed.
+  std::vector<internal::Period::RecentMarker> recent_markers_;
   std::vector<int> deferred_signals_;  // until the job is thawed
   bool runs_again_ = false;            // after the release
   bool has_command_failed_ = false;
@@ -210,12 +214,21 @@ void LockRun::OnAcquired(Hold hold, std::optional<int> failure) {
   }
   if (lock_.period.has_value()) {
     phase_ = Phase::kProbing;
-    hold_.session.Acquire(lock_.period->marker, internal::Period::kProbe,
-                          [this](AcquireResult probe) { OnProbed(std::move(probe)); });
+    recent_markers_.clear();
+    Probe();
     return;
   }
   phase_ = Phase::kGranted;
   StartCommand();
+}
+
+void LockRun::Probe() {
+  hold_.session.Acquire(ProbedName(), internal::Period::kProbe,
+                        [this](AcquireResult probe) { OnProbed(std::move(probe)); });
+}
+
+const std::string& LockRun::ProbedName() const {
+  return recent_markers_.empty() ? lock_.period->marker : recent_markers_.front().name;
 }
 
 void LockRun::OnProbed(AcquireResult probe) {
@@ -225,13 +238,16 @@ void LockRun::OnProbed(AcquireResult probe) {
       probe.status == AcquireStatus::kUnavailable || probe.status == AcquireStatus::kSessionLost;
   if (is_outage && acquirer_.has_time_left()) {
     ResumeWait();
+  } else if (probe.status == AcquireStatus::kBusy && !recent_markers_.empty()) {
+    PrintMessage(recent_markers_.front().why_too_late);
+    Release(kExitFailure, Releaser::Mode::kUnused);
   } else if (probe.status == AcquireStatus::kBusy) {
     if (ReportsProgress(arguments_, lock_)) {
       PrintMessage(absl::StrCat("period ", EscapeName(period.key), " is already done"));
     }
     Release(kExitOk, Releaser::Mode::kUnused);
   } else if (!probe.granted()) {
-    PrintMessage(absl::StrCat("cannot check ", EscapeName(period.marker), ": ",
+    PrintMessage(absl::StrCat("cannot check ", EscapeName(ProbedName()), ": ",
                               EscapeName(probe.ToStatus().message())));
     const bool is_refused =
         probe.status == AcquireStatus::kDenied || probe.status == AcquireStatus::kInvalid;
@@ -240,9 +256,15 @@ void LockRun::OnProbed(AcquireResult probe) {
     PrintMessage(why);
     Release(kExitFailure, Releaser::Mode::kUnused);
   } else {
+    if (recent_markers_.empty()) {
+      recent_markers_ = period.RecentMarkers(probe.lock);
+    } else {
+      recent_markers_.erase(recent_markers_.begin());
+    }
     probe.lock.ReleaseUnused([this](ReleaseStatus) {
       if (phase_ != Phase::kProbing) return;
       if (hold_.is_session_lost() && acquirer_.has_time_left()) return ResumeWait();
+      if (!recent_markers_.empty()) return Probe();
       phase_ = Phase::kGranted;
       StartCommand();
     });

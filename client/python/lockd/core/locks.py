@@ -309,6 +309,7 @@ class Locks:
         acquire = attempt.acquire
         if acquire and not attempt.is_revoked and self.lease and self.lease.remaining(now):
             acquire.token, acquire.fence_floor, acquire.previous = attempt.token, grant.fence_floor, grant.previous
+            acquire.leader_ms = grant.timestamp
             if max_hold_ms := attempt.spec.max_hold_ms:
                 acquire.ends_at = self._hold_clock.end_of(attempt.sent_at, grant.granted_time_ms, max_hold_ms)
                 self._hold_ends[attempt], attempt.granted_ms = acquire.ends_at, grant.granted_time_ms

@@ -87,6 +87,7 @@ class Acquire(Operation):
     token = 0
     fence_floor = 0
     previous = 0  # a pb.HoldEnd
+    leader_ms = 0  # the leader's time of day when it sent the grant, or 0 if it is unknown
     lease: Lease | None = None  # set by the grant, and cleared when the hold ends
     ends_at = NEVER  # when the maximum hold time is over
     loss = ""  # why the hold ended without a release

@@ -136,7 +136,7 @@ public final class LockdClient implements AutoCloseable {
    * @return true if the job ran, and false if the period was already done
    * @throws ExecutionException if the job has failed; the period stays due
    * @throws TimeoutException if another run outlasts the wait
-   * @throws Once.TooLateException if the marker may have expired during the wait
+   * @throws Once.TooLateException if the marker may have expired during the wait, or this host's clock is wrong
    * @throws LockLostException if the job ran, but the lock was lost or the marker could not be written
    * @throws InterruptedException if the thread is interrupted
    */

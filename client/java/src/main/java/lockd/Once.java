@@ -2,6 +2,7 @@ package lockd;
 
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
@@ -38,7 +39,10 @@ public final class Once {
     void run(Hold hold, String period) throws Exception;
   }
 
-  /** The job has not run, because its caller has waited so long that the period's marker may have expired. */
+  /**
+   * The job has not run, because its caller has waited so long that the period's marker may have expired, or because this
+   * host's clock is so wrong that the period would run twice.
+   */
   public static final class TooLateException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
@@ -116,6 +120,17 @@ public final class Once {
     return key != null ? key : Instant.ofEpochMilli(nowMs - ageAt(nowMs)).toString();
   }
 
+  /**
+   * Returns the periods whose markers must be probed too. There are none unless the clocks of this host and of the cluster
+   * differ by more than a marker lasts.
+   */
+  private List<Instant> recentPeriods(long startMs, long clusterMs) {
+    if (key != null || clusterMs == 0) return List.of();
+    long currentMs = clusterMs - clusterMs % everyMs;
+    if (clusterMs - startMs < keep.toMillis() && startMs - (currentMs + everyMs) < keep.toMillis()) return List.of();
+    return List.of(Instant.ofEpochMilli(currentMs), Instant.ofEpochMilli(currentMs - everyMs));
+  }
+
   boolean run(Acquirer acquirer, Settings settings, LockRequest request, Job job)
       throws ExecutionException, InterruptedException, TimeoutException {
     Clock clock = settings.clock();
@@ -136,11 +151,21 @@ public final class Once {
     Hold hold = acquirer.interruptibly(request, waitNanos);
     boolean hasStarted = false;
     try {
-      if (!isDue(acquirer, settings, probe, () -> hold.isHeld() && clock.now() - start < waitNanos)) return false;
-      if (Thread.interrupted()) throw new InterruptedException();
+      BooleanSupplier mayWait = () -> hold.isHeld() && clock.now() - start < waitNanos;
+      Reply.Grant free = probe(acquirer, settings, probe, mayWait);
+      if (free == null) return false;
       if (clock.now() >= deadline) {
         throw new TooLateException("the job did not run, because the marker '" + LockRequest.oneLine(marker)
             + "' may have expired during the wait; keep it for longer than " + keep);
+      }
+      long lag = Math.round((free.timestamp() - System.currentTimeMillis()) / 1000.0);
+      for (Instant recent : recentPeriods(nowMs - ageAt(nowMs), free.timestamp())) {
+        String other = name + "/done/" + recent;
+        if (probe(acquirer, settings, LockRequest.shared(other), mayWait) == null) {
+          throw new TooLateException("the job did not run, because this host's clock is " + Math.abs(lag) + " s "
+              + (lag < 0 ? "ahead of" : "behind") + " the cluster's, by which the job has just run ('"
+              + LockRequest.oneLine(other) + "'); synchronize the clocks");
+        }
       }
       if (!hold.isHeld()) {
         throw new LockdException(LockdException.Reason.UNAVAILABLE,
@@ -173,13 +198,15 @@ public final class Once {
     }
   }
 
-  /** Probes the marker. During an outage, keeps trying for as long as the caller may wait. */
-  private static boolean isDue(Acquirer acquirer, Settings settings, LockRequest probe, BooleanSupplier mayWait)
+  /** Returns the probe's grant, or null if the marker exists. During an outage, keeps trying while the caller may wait. */
+  private static Reply.Grant probe(Acquirer acquirer, Settings settings, LockRequest probe, BooleanSupplier mayWait)
       throws InterruptedException {
     while (true) {
       long start = settings.clock().now();
       try {
-        return touch(acquirer, probe, 0);
+        Reply.Grant grant = touch(acquirer, probe, 0);
+        if (grant != null && Thread.interrupted()) throw new InterruptedException();
+        return grant;
       } catch (LockdException e) {
         boolean isOutage = settings.clock().now() - start >= settings.timeout() / 2; // A quota fails at once.
         if (e.reason() != LockdException.Reason.UNAVAILABLE || !isOutage || !mayWait.getAsBoolean()) throw e;
@@ -204,7 +231,7 @@ public final class Once {
     // After an outage the request must wait, because the try may still be granted and then given back.
     for (long nanos = 0; hold.isHeld(); nanos = ttl) {
       try {
-        if (touch(acquirer, LockRequest.exclusive(marker).withAtLeast(keep), nanos)) return;
+        if (touch(acquirer, LockRequest.exclusive(marker).withAtLeast(keep), nanos) != null) return;
         cause = hold.isHeld() ? "the marker is busy" : "its lock has ended";
         break;
       } catch (LockdException e) {
@@ -226,11 +253,12 @@ public final class Once {
     }
   }
 
-  /** Takes a name and releases it. Returns false if it stays busy. */
-  private static boolean touch(Acquirer acquirer, LockRequest request, long waitNanos) {
+  /** Takes a name and releases it. Returns the grant, or null if the name stays busy. */
+  private static Reply.Grant touch(Acquirer acquirer, LockRequest request, long waitNanos) {
     Hold hold = acquirer.uninterruptibly(request, waitNanos);
-    if (hold != null) release(hold);
-    return hold != null;
+    if (hold == null) return null;
+    release(hold);
+    return hold.state.grant;
   }
 
   private static void release(Hold hold) {

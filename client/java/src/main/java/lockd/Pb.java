@@ -34,7 +34,7 @@ interface Pb {
         LOCK_DELAY_MS = 10, VALUE = 11, CONVERTS_ACQUIRE_ID = 13, WAITED_FOR_BY = 14;
   }
   interface AcquireName { int SESSION_ID = 1, ACQUIRE_ID = 2; }
-  interface Grant { int TOKEN = 1, FENCE_FLOOR = 3, GRANTED_TIME_MS = 4, PREVIOUS = 6; }
+  interface Grant { int TOKEN = 1, FENCE_FLOOR = 3, GRANTED_TIME_MS = 4, PREVIOUS = 6, TIMESTAMP = 8; }
   interface AcquireReply { int RESULT = 2, GRANT = 3, LIMIT_NAME = 5, LIMIT_MESSAGE = 45; }
   interface AcquireOutcome {
     int SESSION_ID = 2, ACQUIRE_ID = 3, RESULT = 4, GRANT = 5, LIMIT_NAME = 7, LIMIT_MESSAGE = 45;

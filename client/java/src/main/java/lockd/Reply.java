@@ -68,7 +68,8 @@ sealed interface Reply {
   /** The result of an acquire. The two ids are 0 in a direct reply. */
   record Outcome(long sessionId, long acquireId, Result result, Grant grant, String limit) implements Reply {}
 
-  record Grant(long token, long fenceFloor, Hold.Previous previous, long clusterTimeMs) {}
+  /** {@code timestamp} is the leader's time of day when it sent the grant, or 0 if it is unknown. */
+  record Grant(long token, long fenceFloor, Hold.Previous previous, long clusterTimeMs, long timestamp) {}
 
   record Released(boolean wasHeld) implements Reply {}
 
@@ -172,7 +173,7 @@ sealed interface Reply {
       long end = fields.number(Pb.Grant.PREVIOUS);
       Hold.Previous previous = end >= 0 && end < ends.length ? ends[(int) end] : Hold.Previous.UNKNOWN;
       grant = new Grant(fields.id(Pb.Grant.TOKEN), fields.number(Pb.Grant.FENCE_FLOOR), previous,
-          fields.number(Pb.Grant.GRANTED_TIME_MS));
+          fields.number(Pb.Grant.GRANTED_TIME_MS), fields.number(Pb.Grant.TIMESTAMP));
     } else if (result == Result.LIMIT) {
       limit = it.text(limitMessageField);
       if (limit.isEmpty()) limit = "the cluster has reached its limit " + it.text(limitNameField);

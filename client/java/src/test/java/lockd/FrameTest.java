@@ -165,7 +165,7 @@ public class FrameTest {
 
   private static Reply.Outcome granted(long sessionId, long acquireId, long token, long time) {
     return new Reply.Outcome(sessionId, acquireId, Result.GRANTED,
-        new Reply.Grant(token, token, Hold.Previous.RELEASED, time), "");
+        new Reply.Grant(token, token, Hold.Previous.RELEASED, time, 0), "");
   }
 
   private static byte[] head(long sequence) {

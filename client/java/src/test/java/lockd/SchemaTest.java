@@ -30,7 +30,8 @@ public class SchemaTest {
   private static final String HEAD =
       "mutation { session_id: 1 sequence: 3 acknowledged_through: 2 acknowledged_acquire_ids: [4, 5] } ";
   private static final String GRANT =
-      "result: ACQUIRE_RESULT_GRANTED grant { token: 9 fence_floor: 8 granted_time_ms: 7 previous: HOLD_END_MAX_HOLD } ";
+      "result: ACQUIRE_RESULT_GRANTED grant { token: 9 fence_floor: 8 granted_time_ms: 7 previous: HOLD_END_MAX_HOLD "
+          + "timestamp: 6 } ";
   private static final String OUTCOME = "session_id: 1 acquire_id: 2 " + GRANT;
   private static final String MARKS = "marks { revoked_acquire_ids: [4, 5] wanted_acquire_ids: 6 } ";
   private static final String LEADER = "leader { node_id: 2 client_address: 'a:1' } ";
@@ -188,7 +189,7 @@ public class SchemaTest {
   }
 
   private static Reply.Outcome granted(long sessionId, long acquireId) {
-    return new Reply.Outcome(sessionId, acquireId, Result.GRANTED, new Reply.Grant(9, 8, Hold.Previous.MAX_HOLD, 7), "");
+    return new Reply.Outcome(sessionId, acquireId, Result.GRANTED, new Reply.Grant(9, 8, Hold.Previous.MAX_HOLD, 7, 6), "");
   }
 
   private static DynamicMessage message(String type, String text) throws IOException {

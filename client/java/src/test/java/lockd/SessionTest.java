@@ -53,7 +53,7 @@ public class SessionTest {
     assertEquals(1, answerAll(Frame.PING, new Reply.Pinged(5 * SECOND)));
     runUntil(2);
     assertEquals(NEVER, link.silentSince());
-    Reply.Grant grant = new Reply.Grant(42, 42, Hold.Previous.RELEASED, 0);
+    Reply.Grant grant = new Reply.Grant(42, 42, Hold.Previous.RELEASED, 0, 0);
     session.locks.onOutcome(new Reply.Outcome(17, 1, Reply.Result.GRANTED, grant, ""), now);
     session.step(link, true, now);
     assertEquals(1, answerAll(Frame.PING, new Reply.Pinged(5 * SECOND)));
