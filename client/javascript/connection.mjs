@@ -228,10 +228,7 @@ export function connection(given, log) {
   const init = /** @type {RequestInit} */ ({headers, dispatcher});
   if (!caFile && !certFile && !tls && !dispatcher) refusePasswords(endpoints);
   const plain = endpoints.map(withoutPassword).find((url) => !url.startsWith("https:"));
-  if (!caFile && !certFile && !tls && !tokenFile) {
-    if (accessToken && plain) log(`lockd: the access token is sent unencrypted to ${plain}; use https://`);
-    return {endpoints, init};
-  }
-  check(!plain, `TLS settings and a token file need endpoints with https://, not ${plain}`);
-  return {endpoints, init, send: new Credentials(options, log).send};
+  const hasFilesOrTls = caFile || certFile || tls || tokenFile;
+  check(!plain || !(hasFilesOrTls || accessToken), `TLS settings and an access token need endpoints with https://, not ${plain}`);
+  return hasFilesOrTls ? {endpoints, init, send: new Credentials(options, log).send} : {endpoints, init};
 }

@@ -20,6 +20,7 @@ export interface ClientOptions {
   tls?: object;
   /** A file with an access token, instead of `accessToken`. */
   tokenFile?: string;
+  /** An access token of the policy. It needs endpoints with https://. */
   accessToken?: string;
   /** An `Agent` of undici 6, 7 or 8, which makes the connections and has its own TLS settings. */
   dispatcher?: object;

@@ -91,10 +91,10 @@ class Connection(unittest.TestCase):
             const urls = new Set();
             (await import("node:dns")).default.lookup = () => {};
             globalThis.fetch = async (url) => urls.add(new URL(url).origin) && new Response("{}", {status: 400});
-            process.env.LOCKD_ENDPOINTS = "a.test, b.test:7420,, [::1], http://c.test:7420/";
+            process.env.LOCKD_ENDPOINTS = "a.test, b.test:7420,, [::1], https://c.test:7420/";
             await assert.rejects(create({accessToken: "x"}).leader("a"));
             await assert.rejects(create({}).leader("a"));
-            assert.deepEqual([...urls], ["https://a.test:7423", "https://b.test:7423", "https://[::1]:7423", "http://c.test:7420",
+            assert.deepEqual([...urls], ["https://a.test:7423", "https://b.test:7423", "https://[::1]:7423", "https://c.test:7420",
                                          "http://a.test:7423", "http://b.test:7423", "http://[::1]:7423"]);
             for (const text of ["", " , ", "a.test:7430"]) {
               process.env.LOCKD_ENDPOINTS = text;
@@ -113,12 +113,12 @@ class Connection(unittest.TestCase):
               [{caFile, endpoints: [endpoints, "http://a.test"]}, /https/], [{tokenFile: "a", endpoints: "http://a.test"}, /https/],
             ]) assert.throws(() => create({endpoints, ...options}), {code: "invalid", message});""")
 
-    def test_an_access_token_is_not_quoted_and_not_sent_unencrypted_without_a_warning(self) -> None:
+    def test_an_access_token_is_not_quoted_and_not_sent_unencrypted(self) -> None:
         self.run_program("""
             assert.throws(() => create({endpoints, accessToken: "secret\\nsecret"}), ({stack}) => !stack.includes("secret"));
             create({endpoints, accessToken: "secret"});
-            create({endpoints: [endpoints, "http://127.0.0.1"], accessToken: "secret"});
-            assert.deepEqual(log, ["lockd: the access token is sent unencrypted to http://127.0.0.1; use https://"]);""")
+            assert.throws(() => create({endpoints: [endpoints, "http://a.test"], accessToken: "secret"}),
+              {code: "invalid", message: /https.*not http:..a.test$/});""")
 
     def test_the_message_of_an_outage_names_a_tls_error(self) -> None:
         self.run_program("""

@@ -53,7 +53,9 @@ class Dispatcher(unittest.TestCase):
             const echo = createServer(({headers}, response) =>
               response.writeHead(403, {Connection: "close"}).end(JSON.stringify({message: headers.authorization})));
             await once(echo.listen(0, "127.0.0.1").unref(), "listening");
-            const other = new Client({...options, endpoints: `http://127.0.0.1:${echo.address().port}`, accessToken: "x", log() {}});
+            const origin = `http://127.0.0.1:${echo.address().port}`;
+            const toEcho = {dispatch: (request, handler) => dispatcher.dispatch({...request, origin}, handler)};
+            const other = new Client({...options, dispatcher: toEcho, accessToken: "x", log() {}});
             await assert.rejects(other.leader(name), {message: "Bearer x"});""")
 
     def test_the_variables_do_not_replace_it(self) -> None:
