@@ -6,7 +6,6 @@ import ssl
 from pathlib import Path
 from typing import NamedTuple
 
-from .callbacks import LOG
 from .core.link import LinkIdentity
 from .endpoints import Endpoint
 from .tls_files import File, TlsFiles, check_secret_path, read_file, read_files, remake_context, tls_context
@@ -112,7 +111,7 @@ def find_identity(tls: ssl.SSLContext | None, token_file: File | None) -> Identi
         raise TypeError(f"tls must be an ssl.SSLContext, such as lockd.tls_context('authority.crt'), not {tls!r}")
     authority, certificate, key = (os.environ.get(f"LOCKD_{name}") or None for name in ("AUTHORITY", "CERTIFICATE", "KEY"))
     if tls is None and key and not certificate and not authority:
-        LOG.warning("ignoring LOCKD_KEY, and connecting without TLS; also set LOCKD_CERTIFICATE and LOCKD_AUTHORITY")
+        raise ValueError("LOCKD_KEY needs LOCKD_CERTIFICATE and LOCKD_AUTHORITY; set them, or unset it to connect without TLS")
     if tls is None and authority:
         tls = tls_context(authority, certificate, key)
     token_file = token_file or os.environ.get("LOCKD_TOKEN_FILE")

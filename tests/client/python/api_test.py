@@ -91,10 +91,9 @@ class FeaturesTest(WithClients):
             self.assertTrue(eventually(lambda: not outer.held))
             self.assertRaisesRegex(lockd.LockLost, r"'b\\x0aforged' of the enclosing", lock.__enter__)
 
-    def test_a_key_alone_draws_a_warning(self) -> None:
-        with mock.patch.dict("os.environ", LOCKD_KEY="a.key"), self.assertLogs("lockd") as logs:
-            find_identity(None, None)
-        self.assertIn("ignoring LOCKD_KEY", logs.output[0])
+    def test_a_key_alone_does_not_lead_to_a_connection_without_tls(self) -> None:
+        with mock.patch.dict("os.environ", LOCKD_KEY="a.key"):
+            self.assertRaisesRegex(ValueError, "LOCKD_KEY needs", find_identity, None, None)
 
     def test_watch_starts_with_the_holds_and_then_reports_changes(self) -> None:
         with self.client.lock("w/old", of=2) as first, self.client.lock("w/old", of=2) as second:
