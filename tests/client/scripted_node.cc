@@ -1,6 +1,7 @@
 #include "tests/client/scripted_node.h"
 
 #include <array>
+#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
@@ -101,7 +102,7 @@ struct ScriptedNode::Impl {
         hello.set_magic(kClientMagic);
         hello.set_version(kProtocolVersionMax);
         hello.set_feature_level(feature_level);
-        hello.set_cluster_id(1);
+        hello.set_cluster_id(has_many_clusters ? ++cluster_id : cluster_id);
         hello.set_node_id(1);
         hello.mutable_leader()->set_node_id(1);
         hello.set_requests_in_flight_max(1'000);
@@ -213,6 +214,8 @@ struct ScriptedNode::Impl {
   asio::io_context context{1};
   tcp::acceptor acceptor;
   std::set<std::shared_ptr<Peer>> peers;
+  uint64_t cluster_id = 1;
+  std::atomic<bool> has_many_clusters{false};
   uint64_t index = 0;
   uint64_t epoch = 0;
   uint64_t token = 0;
@@ -247,6 +250,10 @@ void ScriptedNode::GrantWanted(bool is_wanted) {
 
 void ScriptedNode::MarkGrants(bool is_revoked) {
   asio::post(impl_->context, [impl = impl_.get(), is_revoked] { impl->grant_mark = is_revoked; });
+}
+
+void ScriptedNode::AnswerForManyClusters() {
+  impl_->has_many_clusters = true;
 }
 
 void ScriptedNode::SetSilent(bool is_silent) {

@@ -31,6 +31,8 @@ class ScriptedNode {
   void GrantWanted(bool is_wanted);
   // Appends a mark to each later grant, in the same write: revoked or, with false, wanted.
   void MarkGrants(bool is_revoked);
+  // Makes each later hello name another cluster, like a balancer in front of several.
+  void AnswerForManyClusters();
   // While this is set, the node neither reads nor replies.
   void SetSilent(bool is_silent);
 

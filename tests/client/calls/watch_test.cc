@@ -30,6 +30,7 @@
 #include "protocol/frame.h"
 #include "protocol/frame_decoder.h"
 #include "protocol/lock.pb.h"
+#include "tests/client/scripted_node.h"
 
 namespace lockd {
 namespace {
@@ -479,6 +480,26 @@ TEST(Watch, StaysWithItsClusterWhenTheEndpointLeadsToAnother) {
   EXPECT_TRUE(node.watched.empty());
   // A new watch has no position yet, and uses the cluster that it finds.
   EXPECT_EQ(NextOf(context, client.Watch({.name = "a"})), "7");
+}
+
+// With one endpoint, neither open knows a cluster when it starts.
+TEST(ConcurrentOpens, OnlyOneSucceedsIfTheyReachDifferentClusters) {
+  ScriptedNode balancer;
+  balancer.AnswerForManyClusters();
+  asio::io_context context;
+  Client client(context, {.endpoints = {balancer.address()}});
+  std::vector<absl::StatusOr<Session>> opened;
+  for (int i = 0; i < 2; ++i) {
+    client.OpenSession({.ttl = 1min, .operation_timeout = 1min},
+                       [&](absl::StatusOr<Session> each) { opened.push_back(std::move(each)); });
+  }
+  while (opened.size() < 2 && context.run_one() > 0) {
+  }
+  ASSERT_EQ(opened.size(), 2u);
+  EXPECT_TRUE(opened[0].ok()) << opened[0].status();
+  EXPECT_TRUE(absl::IsFailedPrecondition(opened[1].status())) << opened[1].status();
+  EXPECT_THAT(std::string(opened[1].status().message()),
+              ::testing::HasSubstr("each of which would grant the same lock"));
 }
 
 // Three endpoints. At the first call, all are down.

@@ -112,7 +112,6 @@ TEST(SecureCluster, ServesWhoeverHasACertificateOfItsAuthority) {
   EXPECT_TRUE(cluster.AwaitLog(0, "has a client certificate (billing)"));
 }
 
-// Runs the first commands of the document verbatim, except for the directory and the ports.
 TEST(SecureCluster, ListingAPrefixNeedsTheRightToReadAllOfIt) {
   const Files files;
   Cluster cluster(1, files.NodeFlags());
@@ -132,6 +131,7 @@ TEST(SecureCluster, ListingAPrefixNeedsTheRightToReadAllOfIt) {
   EXPECT_TRUE(client.ListLocks("", read).value().empty());
 }
 
+// Runs the first commands of the document verbatim, except for the directory and the ports.
 TEST(SecureCluster, TheThreeCommandsOfTheDocumentMakeOne) {
   const TempDirectory directory;
   std::ifstream document("docs/operations/certificates.md");
