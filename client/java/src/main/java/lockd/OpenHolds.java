@@ -116,8 +116,8 @@ final class OpenHolds {
       if (hold.isDropped() && !hold.isLost() && dropped.add(hold)) found.add(hold);
     }
     if (found.isEmpty()) return;
-    Threads.warn("the hold of " + names(found) + " is unreachable but was never closed, so it stays held until the "
-        + "client is closed; use try-with-resources or supplyLocked", null);
+    Threads.warn("the hold of " + names(found) + " is unreachable but was never closed, so it stays held until it "
+        + "expires after the client's close; use try-with-resources or supplyLocked", null);
   }
 
   static String names(List<HoldState> holds) {
