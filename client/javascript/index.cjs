@@ -1154,9 +1154,15 @@ function periodOf({ everyMs, period, keepMs }, now) {
   check(every <= keep && keep <= KEEP_MS_MAX, "keepMs must be at least everyMs, and both at most 31 days");
   return { key: period ?? keyOf(now - age), keep, age };
 }
-function recentKeys(start, every, keep, clusterTime) {
+async function checkClock({ name, start, every, keep }, lag, isFree) {
+  const clusterTime = Date.now() + lag;
   const current = clusterTime - clusterTime % every;
-  return clusterTime - start < keep && start - (current + every) < keep ? [] : [keyOf(current), keyOf(current - every)];
+  if (lag === 0 || clusterTime - start < keep && start - (current + every) < keep) return;
+  for (const recent of [current, current - every]) {
+    const marker = `${name}/done/${keyOf(recent)}`;
+    if (await isFree(marker)) continue;
+    throw failure("too_late", `the job did not run, because this host's clock is ${Math.round(Math.abs(lag) / 1e3)} s ${lag < 0 ? "ahead of" : "behind"} the cluster's, by which the job has just run (${marker}); synchronize the clocks`);
+  }
 }
 function keyWarner(log) {
   const warned = /* @__PURE__ */ new Set();
@@ -1223,15 +1229,12 @@ async function once(client, name, job, options, warnOfKey, cluster) {
   const runUnlessDone = async (lock) => {
     unusedLocks.add(lock);
     const mayWait = () => lock.held() && elapsed() < (waitMs ?? keep);
-    if (!await isDue(client, marker, options.signal, mayWait)) return false;
+    const isFree = (probed) => isDue(client, probed, options.signal, mayWait);
+    if (!await isFree(marker)) return false;
     if (age + elapsed() >= keep) {
       throw failure("too_late", `the job did not run, because the marker ${marker} may have expired; raise keepMs`);
     }
-    const lag = cluster.skew_ms ?? 0;
-    for (const recent of everyMs && lag ? recentKeys(now - age, everyMs, keep, Date.now() + lag) : []) {
-      if (await isDue(client, `${name}/done/${recent}`, options.signal, mayWait)) continue;
-      throw failure("too_late", `the job did not run, because this host's clock is ${Math.round(Math.abs(lag) / 1e3)} s ${lag < 0 ? "ahead of" : "behind"} the cluster's, by which the job has just run (${name}/done/${recent}); synchronize the clocks`);
-    }
+    if (everyMs) await checkClock({ name, start: now - age, every: everyMs, keep }, cluster.skew_ms ?? 0, isFree);
     if (!lock.held()) throw lock.signal.reason;
     hasStarted = true;
     unusedLocks.delete(lock);

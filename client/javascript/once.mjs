@@ -43,13 +43,21 @@ export function periodOf({everyMs, period, keepMs}, now) {
 }
 
 /**
- * Returns the periods whose markers must be probed too. There are none unless the clocks of this host and of the cluster differ by
- * more than a marker lasts.
- * @type {(start: number, every: number, keep: number, clusterTime: number) => string[]}
+ * Throws if the clocks of this host and of the cluster differ by more than a marker lasts, and the job follows the cluster's.
+ * `lag` is how far this host is behind, or 0 if that is unknown.
+ * @type {(period: {name: string, start: number, every: number, keep: number}, lag: number,
+ *   isFree: (marker: string) => Promise<boolean>) => Promise<void>}
  */
-function recentKeys(start, every, keep, clusterTime) {
+async function checkClock({name, start, every, keep}, lag, isFree) {
+  const clusterTime = Date.now() + lag;
   const current = clusterTime - clusterTime % every;
-  return clusterTime - start < keep && start - (current + every) < keep ? [] : [keyOf(current), keyOf(current - every)];
+  if (lag === 0 || (clusterTime - start < keep && start - (current + every) < keep)) return;
+  for (const recent of [current, current - every]) {
+    const marker = `${name}/done/${keyOf(recent)}`;
+    if (await isFree(marker)) continue;
+    throw failure("too_late", `the job did not run, because this host's clock is ${Math.round(Math.abs(lag) / 1000)} s ` +
+      `${lag < 0 ? "ahead of" : "behind"} the cluster's, by which the job has just run (${marker}); synchronize the clocks`);
+  }
 }
 
 /**
@@ -153,16 +161,12 @@ export async function once(client, name, job, options, warnOfKey, cluster) {
   const runUnlessDone = async (/** @type {Lock} */ lock) => {
     unusedLocks.add(lock);
     const mayWait = () => lock.held() && elapsed() < (waitMs ?? keep);
-    if (!await isDue(client, marker, options.signal, mayWait)) return false;
+    const isFree = (/** @type {string} */ probed) => isDue(client, probed, options.signal, mayWait);
+    if (!await isFree(marker)) return false;
     if (age + elapsed() >= keep) {
       throw failure("too_late", `the job did not run, because the marker ${marker} may have expired; raise keepMs`);
     }
-    const lag = cluster.skew_ms ?? 0;
-    for (const recent of everyMs && lag ? recentKeys(now - age, everyMs, keep, Date.now() + lag) : []) {
-      if (await isDue(client, `${name}/done/${recent}`, options.signal, mayWait)) continue;
-      throw failure("too_late", `the job did not run, because this host's clock is ${Math.round(Math.abs(lag) / 1000)} s ` +
-        `${lag < 0 ? "ahead of" : "behind"} the cluster's, by which the job has just run (${name}/done/${recent}); synchronize the clocks`);
-    }
+    if (everyMs) await checkClock({name, start: now - age, every: everyMs, keep}, cluster.skew_ms ?? 0, isFree);
     if (!lock.held()) throw lock.signal.reason;
     hasStarted = true;
     unusedLocks.delete(lock);
