@@ -163,7 +163,10 @@ constexpr FencingToken kNew{100};
 class RestoredResource : public Resource {
  protected:
   // The backup has 3, which had gone to 5 when the cluster died.
-  void Restore() { checks_.OnRestored(kForgotten, {{"lock", kForgotten}}, {{"lock", kInBackup}}); }
+  void Restore() {
+    checks_.OnRestored(kForgotten, {{"lock", kForgotten}}, {{"lock", kInBackup}},
+                       /*outlasts_all=*/false);
+  }
 };
 using RestoredResourceDeathTest = RestoredResource;
 

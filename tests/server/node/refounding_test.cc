@@ -72,6 +72,7 @@ TEST_F(RefoundingTest, GoesOnAboveAllNumbersInAClusterOfItsOwn) {
 
   TestClient client(env_, leader);
   TestClient::Session session = client.Open();
+  env_.RunFor(kTtlMs + 500);
   const pb::AcquireReply reply = client.Acquire(session, "free");
   ASSERT_EQ(reply.result(), pb::ACQUIRE_RESULT_GRANTED);
   EXPECT_GE(reply.grant().token(), uint64_t{350} * 24 * 60 << 37);
@@ -85,7 +86,7 @@ TEST_F(RefoundingTest, WhatWasHeldIsGrantedAfterTheLockDelay) {
   env_.StartAll();
   TestClient client(env_, env_.AwaitLeader());
   TestClient::Session session = client.Open(60'000);
-  EXPECT_EQ(client.Acquire(session, "held").result(), pb::ACQUIRE_RESULT_BUSY);
+  EXPECT_EQ(client.Acquire(session, "held").limit_name(), "restore_delay");
   EXPECT_EQ(client.Acquire(session, "held", 60'000).result(), pb::ACQUIRE_RESULT_QUEUED);
   env_.RunFor(kTtlMs - 500);
   EXPECT_FALSE(client.Push(Opcode::kAcquireOutcome).has_value());
@@ -174,6 +175,7 @@ TEST_F(RefoundingTest, SnapshotsTakeThePlaceOfTheBackup) {
   const int leader = env_.AwaitLeader();
   TestClient client(env_, leader);
   TestClient::Session session = client.Open(60'000);
+  env_.RunFor(kTtlMs + 500);
   for (int round = 1; round <= 3; ++round) {
     EXPECT_EQ(client.Acquire(session, absl::StrCat("lock-", round)).result(),
               pb::ACQUIRE_RESULT_GRANTED);

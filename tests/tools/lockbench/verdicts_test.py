@@ -30,13 +30,24 @@ class Verdicts(unittest.TestCase):
         self.assertEqual(bench.returncode, status, output + errors)
         return json.loads(output)
 
+    def unless_starved(self, run):
+        """On a busy machine, lockbench can stall itself, and then rightly reports that. Such a run is repeated."""
+        for _ in range(4):
+            report = run()
+            if report["open_loop"]["limit"] != "lockbench":
+                break
+        return report
+
     def test_a_freeze_that_is_shorter_than_a_hold(self):
-        bench = self.start("--rate=100 --hold=5s --seconds=6 --ttl=1m")
-        self.node.send_signal(signal.SIGSTOP)
-        self.await_second(bench, 5)
-        time.sleep(1.5)
-        self.node.send_signal(signal.SIGCONT)
-        report = self.finish(bench, 0)
+        def run():
+            bench = self.start("--rate=100 --hold=5s --seconds=6 --ttl=1m")
+            self.node.send_signal(signal.SIGSTOP)
+            self.await_second(bench, 5)
+            time.sleep(1.5)
+            self.node.send_signal(signal.SIGCONT)
+            return self.finish(bench, 0)
+
+        report = self.unless_starved(run)
         self.assertEqual((report["open_loop"]["kept"], report["open_loop"]["limit"]), (False, "cluster"))
         self.assertGreater(report["open_requests"], 200)
         self.assertGreater(report["acquire_us"]["p99"], 2_000_000)
@@ -57,11 +68,14 @@ class Verdicts(unittest.TestCase):
             self.assertIn(f"{report['lost_locks']} locks were lost", report["check"]["failures"], report)
 
     def test_a_short_ttl_is_named_although_all_holds_end_before_it(self):
-        bench = self.start("--rate=100 --hold=10ms --ttl=2s --seconds=8 --backlog=500ms --check")
-        self.node.send_signal(signal.SIGSTOP)
-        time.sleep(5)
-        self.node.send_signal(signal.SIGCONT)
-        report = self.finish(bench, 1)
+        def run():
+            bench = self.start("--rate=100 --hold=10ms --ttl=2s --seconds=8 --backlog=500ms --check")
+            self.node.send_signal(signal.SIGSTOP)
+            time.sleep(5)
+            self.node.send_signal(signal.SIGCONT)
+            return self.finish(bench, 1)
+
+        report = self.unless_starved(run)
         self.assertEqual(report["open_loop"]["limit"], "ttl")
         self.assertIn(f"{report['lost_sessions']} sessions were lost with a TTL of 2s", report["check"]["failures"])
 

@@ -211,14 +211,14 @@ class LockFlagsTest(LockctlTest):
         self.start("lock", "a\\x00b", "-c", 'test -z "$LOCKD_LOCK_TEXT"', LOCKD_LOCK_TEXT="outer").exits(0)
 
     def test_get_shows_the_permits_in_use(self) -> None:
-        for permits, of in ((1, 2), (1, 2), (2, 5)):
+        for permits, of in ((1, 4), (1, 4), (2, 5)):
             self.hold("pool", f"--permits={permits}", f"--of={of}")
         self.assertEqual(self.read("get", "pool")["permits_in_use"], 4)
-        self.assertEqual([holder["of"] for holder in self.read("get", "pool")["holders"]], [2, 2, 5])
+        self.assertEqual([holder["of"] for holder in self.read("get", "pool")["holders"]], [4, 4, 5])
         for view in ("get", "explain"):
-            self.assertRegex(self.cluster.ask(view, "pool"), "1 of 2 permits.*\n.*1 of 2 permits.*\n.*2 of 5 permits")
-        self.assertIn("held (oldest: 1 of 2 permits)\n", self.cluster.ask("list"))
-        self.assertEqual(self.read("list")[0]["holders"][0]["of"], 2)
+            self.assertRegex(self.cluster.ask(view, "pool"), "1 of 4 permits.*\n.*1 of 4 permits.*\n.*2 of 5 permits")
+        self.assertIn("held (oldest: 1 of 4 permits)\n", self.cluster.ask("list"))
+        self.assertEqual(self.read("list")[0]["holders"][0]["of"], 4)
         self.assertIn("permits   4 in use\n", self.cluster.ask("get", "pool"))
         self.assertIsNone(self.read("list")[0]["permits_in_use"], "a list has only the oldest hold")
 

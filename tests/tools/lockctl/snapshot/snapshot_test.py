@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 from fake_node import HANG_UP, READ_SNAPSHOT, TAKE_SNAPSHOT, FakeNode
-from lockctl_runs import LockctlTest
+from lockctl_runs import HOLD, SMALL_LOG, STEADY, LockctlTest
 from lockd import lock_pb2 as pb
 from lockd.core.wire import crc32c
 from nodes import BIN, TIMEOUT, Cluster, free_address
@@ -81,17 +81,19 @@ class SnapshotTest(LockctlTest):
         report = self.cluster.restore(0, "backup")
         self.assertIn("the longest TTL", report)
         command = re.search(r"(?m)^  (lockctl .*)$", report)[1]
-        self.hold("common", "--shared")
+        reader = self.start("lock", "common", "--shared", *STEADY, *HOLD)
         waiter = self.start("lock", "4/0", "--", "true")
-        self.await_waiters(1)
+        self.await_waiters(2)
         self.fails(command.replace("--now", ""), 2, "needs --now")
         self.fails(f"{command} common", 2, "cannot be combined")
         self.assertEqual(self.shell(command).stdout, "ended 5 holds\n")
         waiter.exits(0)
+        reader.expect("up\n")
         self.assertEqual([(lock["lock_id"], lock["status"]) for lock in self.read("list")], [("common", "held"), ("done", "delayed")])
         self.assertEqual(json.loads(self.shell(f"{command} --json").stdout), {"holds_ended": 0})
 
     def test_a_restore_counts_no_markers_and_lists_blocked_locks_as_delayed(self):
+        self.cluster = Cluster(self, 1, SMALL_LOG, "--feature-level-max=6")  # Level 7 grants nothing beside such holds.
         self.hold("held")
         self.hold("shared", "--shared")
         self.hold("shared", "--shared")
