@@ -464,7 +464,8 @@ class ClusterTest(PageTest):
         run = Run(self, cluster, *once, "--period=2", "--owner=host-<b>", *HOLD).expect("up")
         browser.open(f"http://{cluster.sites[0]}/")
         browser.wait_for("1 running")
-        self.assertRegex(browser.texts("[data-label=State]")[-1], r"running\s*started at \d+:\d\d:\d\d.* by host-<b>")
+        self.assertRegex(browser.texts("tr:has([data-label='Last success']) [data-label=State]")[0],
+                         r"running\s*started at \d+:\d\d:\d\d.* by host-<b>")
         self.assertRegex(browser.texts("[data-label='Last success']")[0], r"\d:\d\d:\d\d.*ago\)\s*period 1 by host-a")
         self.picture("running-job")
         run.process.kill()
