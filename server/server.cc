@@ -183,7 +183,7 @@ std::optional<Exit> Server::Start() {
   }
   node::NodeOptions node_options = MakeNodeOptions(*opened, *std::move(origin));
   node_options.accepted_links_max = descriptors->peer_links;
-  if (!runner_->peer_listener().is_loopback())  // A trial on one machine starts at once.
+  if (is_on_network_)  // A trial on one machine starts at once.
     node_options.founding_delay_ms = node::DialPolicy::kDialledWithinMs;
   auto node = std::make_unique<node::Node>(
       std::move(node_options), std::move(opened->log.log), net::NodeRunner::Now(),
@@ -200,7 +200,11 @@ std::optional<Exit> Server::Start() {
                        ", data in ", config_.data_dir));
   if (http_port_) http_port_->Start();
   if (api_port_) api_port_->Start(&runner_->inner_client());
-  WarnOfOpenPorts();
+  if (!config_.certificate.empty() && config_.tls == "optional") {
+    LogWarning(
+        "--tls optional: connections without TLS are also accepted, so the cluster is not "
+        "protected yet");
+  }
   service_manager_.OnListening([this] { return ServiceStatus(runner_->node()); });
   return std::nullopt;
 }
@@ -211,6 +215,7 @@ absl::Status Server::Check() {
   if (status.ok()) status = CheckDataDirectory(config_);
   if (status.ok()) status = CheckAuditFile(config_);
   if (status.ok()) status = CheckPorts(config_);
+  if (status.ok()) status = CheckNetwork();
   if (!status.ok()) return status;
   WarnOfIgnoredSettings(config_);
   WarnIfVolumeIsSmall(config_);
@@ -304,22 +309,11 @@ void Server::OpenFilesAgain() {
   if (!reopened.ok()) LogWarning(reopened.message());
 }
 
-void Server::WarnOfOpenPorts() const {
-  if (!config_.certificate.empty()) {
-    if (config_.tls == "optional") {
-      LogWarning(
-          "--tls optional: connections without TLS are also accepted, so the cluster is not "
-          "protected yet");
-    }
-    return;
-  }
-  if (runner_->client_listener().is_loopback() && runner_->peer_listener().is_loopback() &&
-      (api_port_ == nullptr || api_port_->listener().is_loopback())) {
-    return;
-  }
-  LogWarning(
-      "without TLS, anyone who can reach these ports can take locks and join the cluster; keep "
-      "them on a trusted network, or use --certificate (see lockd certificates --help)");
+absl::Status Server::CheckNetwork() {
+  const absl::StatusOr<std::string> setting = FindNetworkSetting(config_);
+  if (!setting.ok()) return setting.status();
+  is_on_network_ = !setting->empty();
+  return is_on_network_ ? CheckIsSafeOnNetwork(config_, *setting) : absl::OkStatus();
 }
 
 bool Server::RetriesStart() const {
@@ -361,6 +355,7 @@ absl::Status Server::TryToListen(const DescriptorBudget& descriptors) {
   runner_ = std::make_unique<net::NodeRunner>(io_, MakeRunnerOptions(config_, descriptors),
                                               RunnerCallbacks());
   absl::Status status = CheckPortsDiffer(config_);
+  if (status.ok()) status = CheckNetwork();
   if (status.ok()) status = runner_->Listen();
   if (status.ok()) {
     waiting_port_.reset();
@@ -466,7 +461,8 @@ node::NodeOptions Server::MakeNodeOptions(const storage::OpenedStorage& opened,
   if (origin.is_restored && options.cluster_id.is_zero()) options.restored_from = opened.snapshot;
   options.joins = origin.joins();
   options.has_join_flag = config_.join.has_value();
-  options.lacks_join_and_peers = !options.has_join_flag && config_.peers.size() < 2;
+  options.is_on_network = is_on_network_;
+  options.would_found_alone = config_.peers.size() == 1 && (config_.peers_given || !is_on_network_);
   options.bootstrap_members = std::move(origin.founders);
   if (config_.peers_given) options.address_hints = config_.peers;
   options.contact_address = std::move(origin.contact_address);

@@ -72,7 +72,8 @@ class Server {
   std::optional<Exit> MakeRoom();
   // The snapshots of later entries.
   void SetAside(raft::Index last_right);
-  void WarnOfOpenPorts() const;
+  // Sets `is_on_network_`, and refuses settings that are safe only on loopback.
+  absl::Status CheckNetwork();
   // How this directory comes to its cluster; kept in it from now on.
   absl::StatusOr<Origin> StartingOrigin(const storage::OpenedLog& opened,
                                         const absl::StatusOr<Origin>& written);
@@ -91,6 +92,7 @@ class Server {
   boost::asio::io_context* const io_;
   const Config config_;
   const OnFatal on_fatal_;
+  bool is_on_network_ = false;
 
   ServiceManager service_manager_;
   ShortagePolicy shortage_policy_;

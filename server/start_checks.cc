@@ -19,9 +19,11 @@
 #include "consensus/storage/directory_access.h"
 #include "consensus/storage/log_store.h"
 #include "consensus/storage/posix_file_system.h"
+#include "protocol/base/printed_command.h"
 #include "server/logging/audit_log.h"
 #include "server/logging/log.h"
 #include "server/net/listener.h"
+#include "server/origin_file.h"
 #include "server/recovery/rejoin.h"
 
 namespace lockd {
@@ -123,6 +125,49 @@ absl::Status CheckPorts(const Config& config) {
                             ", so ports that are in use are assumed to be its own"));
   }
   return status;
+}
+
+absl::StatusOr<std::string> FindNetworkSetting(const Config& config) {
+  for (const ListenFlag& flag : ListenFlags(config)) {
+    // This port guards its own pages, so that health checks and metrics stay open.
+    if (flag.name == absl::string_view("--http-listen")) continue;
+    const absl::StatusOr<bool> is_loopback = net::Listener::IsLoopback(flag.address);
+    if (!is_loopback.ok()) return is_loopback.status();
+    if (!*is_loopback) return absl::StrCat(flag.name, " ", flag.address.ToString());
+  }
+  // A proxy leads from an advertised address to loopback. Its name may resolve only elsewhere.
+  const auto is_proxy = [](const HostPort& advertised, const HostPort& listen) {
+    return advertised.host != listen.host && !advertised.is_loopback();
+  };
+  if (is_proxy(config.client_advertise, config.client_listen))
+    return "--client-advertise " + config.client_advertise.ToString();
+  if (is_proxy(config.peer_advertise, config.peer_listen))
+    return "--peer-advertise " + config.peer_advertise.ToString();
+  return std::string();
+}
+
+absl::Status CheckIsSafeOnNetwork(const Config& config, const std::string& setting) {
+  if (config.certificate.empty() && config.tls == "required") {
+    return absl::InvalidArgumentError(absl::StrCat(
+        setting,
+        " is not on loopback, and without TLS anyone who reaches it can take or revoke any lock. "
+        "Set --certificate, --key and --authority (see lockd certificates --help). Or, on a "
+        "trusted network, add the line `tls = optional`, or the flag `--tls optional`"));
+  }
+  storage::PosixFileSystem file_system;
+  if (config.peers_given || config.join ||
+      !absl::IsNotFound(ReadMembersFile(&file_system, config.data_dir).status()) ||
+      !OwnerOf(&file_system, config.data_dir).node_id.is_zero()) {
+    return absl::OkStatus();
+  }
+  const std::string self = FormatPeers(config.peers);
+  return absl::InvalidArgumentError(absl::StrCat(
+      "data directory ", config.data_dir, " is empty and ", setting,
+      " is not on loopback, so this node needs --peers or --join. If it is a new member or has "
+      "lost its data, follow docs/operations/members.md, because a second cluster would grant the "
+      "same locks. For a new cluster, list all its nodes. If this is the only one, add the line "
+      "`peers = ",
+      self, "`, or the flag `--peers ", ForShellInLog({self}), "`"));
 }
 
 absl::Status CheckDataDirectory(const Config& config) {

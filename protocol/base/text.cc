@@ -84,6 +84,12 @@ bool HostPort::is_wildcard() const {
   return host == "0.0.0.0" || host == "::";
 }
 
+bool HostPort::is_loopback() const {
+  const bool is_ipv4 = host.find_first_not_of("0123456789.") == std::string::npos;
+  return is_ipv4 ? host.starts_with("127.")
+                 : host == "::1" || absl::AsciiStrToLower(host) == "localhost";
+}
+
 bool HostPort::is_dialable() const {
   return port != 0 && !is_wildcard();
 }

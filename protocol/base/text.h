@@ -25,6 +25,8 @@ struct HostPort {
   [[nodiscard]] std::string ToString() const;
   // All addresses of the machine: good to listen on, not to reach it.
   [[nodiscard]] bool is_wildcard() const;
+  // Returns true for `localhost` and the loopback addresses. Resolves no name.
+  [[nodiscard]] bool is_loopback() const;
   // Others can reach it: no wildcard, and not port 0.
   [[nodiscard]] bool is_dialable() const;
   friend bool operator==(const HostPort&, const HostPort&) = default;

@@ -299,19 +299,14 @@ absl::Status CheckTask(const ParsedCommandLine& parsed, const Typed& typed) {
   return absl::OkStatus();
 }
 
-bool IsLoopback(const HostPort& address) {
-  return absl::EqualsIgnoreCase(address.host, "localhost") || address.host == "::1" ||
-         absl::StartsWith(address.host, "127.");
-}
-
 void WarnOfLoopbackAddress(const Config& config, std::vector<std::string>* warnings) {
   const auto is_remote = [&config](const state::Member& peer) {
     const absl::StatusOr<HostPort> address = ParseHostPort(peer.peer_address);
-    return peer.node_id != config.node_id && address.ok() && !IsLoopback(*address);
+    return peer.node_id != config.node_id && address.ok() && !address->is_loopback();
   };
-  const bool has_remote_peer = (config.join && !IsLoopback(*config.join)) ||
+  const bool has_remote_peer = (config.join && !config.join->is_loopback()) ||
                                std::any_of(config.peers.begin(), config.peers.end(), is_remote);
-  if (!has_remote_peer || !IsLoopback(config.client_advertise)) return;
+  if (!has_remote_peer || !config.client_advertise.is_loopback()) return;
   warnings->push_back(absl::StrCat(
       "this node advertises the loopback address ", config.client_advertise.ToString(),
       " to clients, but its peers are not on loopback; set --client-listen or --client-advertise "
@@ -391,9 +386,7 @@ ParsedCommandLine ParseCommandLine(int argc, const char* const* argv) {
     return parsed;
   }
   if (knobs.IsLeftEmpty("peers") && !parsed.config.join) {
-    parsed.warnings.emplace_back(
-        "peers is empty, so a new node forms a cluster alone; list all "
-        "initial members, or remove the setting");
+    parsed.warnings.emplace_back("peers is empty; list all initial members, or remove the setting");
   }
   WarnOfLoopbackAddress(parsed.config, &parsed.warnings);
   WarnOfDoubtfulSettings(parsed.config, typed, knobs, &parsed.warnings);

@@ -119,7 +119,7 @@ void WarnOfDoubtfulSettings(const Config& config, const Typed& typed, const Knob
 
   if (config.certificate.empty()) {
     constexpr char kNoTls[] =
-        "has no effect, and TLS is off, without --certificate, --key and --authority";
+        "does not turn TLS on, which needs --certificate, --key and --authority";
     if (config.tls == "required") warn("tls", kNoTls);
     if (config.client_certificates == "required") warn("client-certificates", kNoTls);
   }

@@ -44,8 +44,8 @@ void DeclareIdentity(Knobs& knobs, Config& config, Typed& typed) {
 
   knobs.Group("Cluster membership (keep --peers or --join, in case the node loses its disk)");
   knobs.Text("peers", "ID=HOST:PORT,...", &typed.peers,
-             "Peer addresses of the initial members (at most 9), including this node; omit for a "
-             "single node");
+             "Peer addresses of the initial members (at most 9), including this node; a single "
+             "node lists itself, unless it is on loopback");
   knobs.Address("join", &typed.join,
                 "Peer address of a member of the cluster to join, from lockctl member add");
   knobs.Flag("rejoin", &typed.rejoin,
@@ -65,7 +65,8 @@ void DeclareTls(Knobs& knobs, Config& config, Typed& typed) {
   knobs.Text("node-identities", "NAME,...", &typed.node_identities,
              "Common names, URIs or DNS names whose certificates count as those of nodes");
   knobs.Choice("tls", &config.tls, {"required", "optional"},
-               "Whether connections must use TLS; use optional only while migrating a cluster");
+               "Whether connections must use TLS, unless the node has no certificate and is on "
+               "loopback; optional is for trusted networks and for migrating a cluster");
   knobs.Choice("client-certificates", &config.client_certificates, {"required", "optional"},
                "Whether TLS clients must present a certificate (mTLS)");
 }
@@ -274,8 +275,8 @@ constexpr char kFooter[] = R"(Examples:
     lockctl member add --peer 127.0.0.1:7451
 
 Security:
-  Without a policy, anyone who can connect to --http-listen can read the names
-  of locks and their owners.
+  Beyond loopback, a node needs certificates. With --tls optional instead,
+  anyone who can connect to it can read, take and revoke any lock.
 
 Signals:
   SIGHUP reloads --log-level and the TLS files, and reopens the audit log.

@@ -86,6 +86,12 @@ absl::StatusOr<bool> Listener::Overlap(const HostPort& a, const HostPort& b) {
   return Covers(first->address(), second->address()) || Covers(second->address(), first->address());
 }
 
+absl::StatusOr<bool> Listener::IsLoopback(const HostPort& address) {
+  const absl::StatusOr<tcp::endpoint> endpoint = ResolveToListen(address);
+  if (!endpoint.ok()) return endpoint.status();
+  return endpoint->address().is_loopback();
+}
+
 Listener::Listener(asio::io_context* io) : acceptor_(*io), rest_timer_(*io) {}
 
 absl::Status Listener::Open(const HostPort& address, Mode mode) {
@@ -150,11 +156,6 @@ tcp::endpoint Listener::endpoint() const {
 
 uint16_t Listener::port() const {
   return endpoint().port();
-}
-
-bool Listener::is_loopback() const {
-  error_code error;
-  return acceptor_.local_endpoint(error).address().is_loopback();
 }
 
 std::string Listener::ToString() const {

@@ -40,6 +40,9 @@ class Listener {
 
   // Returns true if both addresses need the same port. Can block and fail as Resolve does.
   [[nodiscard]] static absl::StatusOr<bool> Overlap(const HostPort& a, const HostPort& b);
+  // Returns true if only programs of this machine could connect to a listener at `address`. Can
+  // block and fail as Resolve does.
+  [[nodiscard]] static absl::StatusOr<bool> IsLoopback(const HostPort& address);
 
   explicit Listener(boost::asio::io_context* io);
 
@@ -56,8 +59,6 @@ class Listener {
   [[nodiscard]] boost::asio::ip::tcp::endpoint endpoint() const;
   // The port that was bound, when the one asked for was 0.
   [[nodiscard]] uint16_t port() const;
-  // Only programs of this machine reach it.
-  [[nodiscard]] bool is_loopback() const;
   // For people: as it was asked for, and behind a name the address that it stood for.
   [[nodiscard]] std::string ToString() const;
   // Returns the error if accepting ran out of descriptors or memory in the last minute, else "".

@@ -82,8 +82,9 @@ struct NodeOptions {
   std::optional<raft::SnapshotId> restored_from;
   // The directory was made to join a cluster: there are no bootstrap members.
   bool joins = false;
-  bool has_join_flag = false;         // in this run, whatever the directory was made for
-  bool lacks_join_and_peers = false;  // likewise; with an empty directory, it would bootstrap alone
+  bool has_join_flag = false;      // in this run, whatever the directory was made for
+  bool would_found_alone = false;  // with the flags of this run and an empty directory
+  bool is_on_network = false;      // other machines can reach it
   // How long a sole bootstrap member with an empty directory waits before it forms its cluster, so
   // that a cluster to which it belongs can dial it first.
   int64_t founding_delay_ms = 0;

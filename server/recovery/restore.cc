@@ -117,6 +117,25 @@ std::string Report(const Config& config, const std::string& file, const LoadedSn
             "locks\nthat were granted after the backup may still be in use.\n");
 }
 
+// Removes `flag` and its value.
+void RemoveFlag(const std::string& flag, std::vector<std::string>* words) {
+  std::erase_if(*words,
+                [&flag](const std::string& word) { return absl::StartsWith(word, flag + "="); });
+  const auto found = std::find(words->begin(), words->end(), flag);
+  if (words->end() - found >= 2) words->erase(found, found + 2);
+}
+
+// Resolves no name, because a restore may run on another machine than its node.
+bool IsOnLoopback(const Config& config) {
+  std::vector<HostPort> addresses = {config.client_listen, config.client_advertise,
+                                     config.peer_listen, config.peer_advertise};
+  if (config.api_listen) addresses.push_back(*config.api_listen);
+  for (const state::Member& peer : config.peers) {
+    addresses.push_back(ParseHostPort(peer.peer_address).value_or(HostPort()));
+  }
+  return std::ranges::all_of(addresses, &HostPort::is_loopback);
+}
+
 std::string StartAdvice(const Config& config, bool has_policy, std::vector<std::string> command) {
   const bool lacks_tls =
       (has_policy || !config.certificate.empty()) &&
@@ -129,6 +148,13 @@ std::string StartAdvice(const Config& config, bool has_policy, std::vector<std::
         has_policy ? "\nThe backup contains a policy, which needs TLS."
                    : "\nLOCKD_CERTIFICATE does not name a node's certificate.",
         " In this command, correct the three\npaths if the node's TLS files are elsewhere.\n");
+  } else if (config.certificate.empty() && config.tls == "required" && !IsOnLoopback(config)) {
+    RemoveFlag("--tls", &command);
+    command.insert(command.end(), {"--tls", "optional"});
+    note =
+        "\nWith --tls optional, anyone who reaches the node can take or revoke any lock. Unless "
+        "you\n"
+        "trust the network, replace that flag with --certificate, --key and --authority.\n";
   }
   if (config.peers.size() == 1) {
     absl::StrAppend(&note,
@@ -147,14 +173,6 @@ const EffectiveSetting& SettingOf(const ParsedCommandLine& restore, absl::string
                    [name](const EffectiveSetting& each) { return each.name == name; });
   LOCKD_CHECK(found != restore.settings.end(), "there is no such setting");
   return *found;
-}
-
-// Removes `flag` and its value.
-void RemoveFlag(const std::string& flag, std::vector<std::string>* words) {
-  std::erase_if(*words,
-                [&flag](const std::string& word) { return absl::StartsWith(word, flag + "="); });
-  const auto found = std::find(words->begin(), words->end(), flag);
-  if (words->end() - found >= 2) words->erase(found, found + 2);
 }
 
 // Clients read the same three variables, so they count only with a node's certificate. If no

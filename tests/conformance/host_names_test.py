@@ -35,7 +35,7 @@ class NamedCluster(Cluster):
         self.names = [endpoint.replace("127.0.0.1", f"node{node}.{DOMAIN}") for node, endpoint in enumerate(self.endpoints)]
 
     def start(self, node: int, *flags: str, programs: Path | None = None) -> None:
-        super().start(node, f"--client-advertise={self.names[node]}", *flags, programs=programs)
+        super().start(node, f"--client-advertise={self.names[node]}", "--tls=optional", *flags, programs=programs)
 
 
 class NamedNode(Cluster):

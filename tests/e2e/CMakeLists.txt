@@ -33,6 +33,7 @@ if(NOT LOCKD_SANITIZE)  # A sanitizer must be the first library in a process, an
   lockd_optional_sources(sources faults_test/NetworkFaults e2e-slow NEEDS namespaces ip nft wirefilter
     SOURCES lost_packets_test.cc machines.cc silence_runs_test.cc)
   lockd_python_test(../server/own_machine e2e-extra NEEDS namespaces)
+  lockd_python_test(../server/beyond_loopback e2e-extra NEEDS namespaces ip)
   lockd_python_test(slow_cluster e2e-slow NEEDS namespaces ip strace /dev/net/tun)
 endif()
 lockd_test(faults_test LABEL e2e TIMEOUT 300 SOURCES ${sources} DEPS lockd_e2e SLOW "*")

@@ -46,6 +46,7 @@ class ThreeMachines : public ::testing::Test {
   explicit ThreeMachines(milliseconds delay = {}) : machines_(3, delay) {}
 
   void SetUp() override {
+    cluster_.set_more_flags({"--tls", "optional"});
     for (size_t node = 0; node < cluster_.size(); ++node) {
       cluster_.set_host(node, Machines::Address(node));
     }

@@ -43,6 +43,7 @@ int Runs() {
 class Silence : public ::testing::Test {
  protected:
   void SetUp() override {
+    cluster_.set_more_flags({"--tls", "optional"});
     for (size_t node = 0; node < kNodes; ++node) {
       cluster_.set_host(node, Machines::Address(node));
     }

@@ -18,7 +18,7 @@ class FarCluster(Cluster):
         self.peers = [peer.replace("127.0.0.1", SlowLinks.FAR) for peer in self.peers]
 
     def start(self, node):
-        super().start(node, f"--peer-advertise={self.peers[node]}",
+        super().start(node, f"--peer-advertise={self.peers[node]}", "--tls=optional",
                       "--peer-listen=" + self.peers[node].replace(SlowLinks.FAR, SlowLinks.NEAR))
 
 

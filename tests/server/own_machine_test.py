@@ -107,10 +107,11 @@ class ListenNameTest(OwnMachine):
 
 class LateAddressTest(OwnMachine):
     FLAGS = ("--client-listen", "--peer-listen", "--http-listen")
+    ALONE = ("--tls=optional", "--peers=1=localhost:7421")
 
     def test_the_node_starts_once_the_address_is_assigned(self) -> None:
         for number, flag in enumerate(self.FLAGS, start=1):
-            node = self.start(f"{flag}=10.0.0.{number}:7425")
+            node = self.start(f"{flag}=10.0.0.{number}:7425", *self.ALONE)
             node.await_log(f"10.0.0.{number}:7425: no network interface has this address; retrying")
             run("ip", "address", "add", f"10.0.0.{number}/32", "dev", "lo")
             node.await_log(f" at 10.0.0.{number}:7425")
@@ -119,24 +120,8 @@ class LateAddressTest(OwnMachine):
     def test_a_service_manager_is_asked_for_a_restart(self) -> None:
         ipv6 = ["--http-listen=[fd00::1]:7425", "--http-listen=[fe80::1%eth9]:7425"]
         for flag in [f"{name}=10.0.0.1:7425" for name in self.FLAGS] + ipv6:
-            node = self.start(flag, as_service=True).exits(18)
+            node = self.start(flag, *self.ALONE, as_service=True).exits(18)
             self.assertIn("no network interface has this address", node.log())
-
-
-class OpenPortsTest(OwnMachine):
-    def test_beyond_loopback_and_without_tls_there_is_one_warning(self) -> None:
-        def warnings(*flags: str) -> list[str]:
-            return [line for line in self.start_and_stop(*flags).splitlines() if "without TLS" in line]
-
-        run("ip", "address", "add", "10.0.0.1/32", "dev", "lo")
-        clients, peers = "--client-listen=10.0.0.1:7420", "--peer-listen=10.0.0.1:7421"
-        self.assertEqual(warnings(), [])
-        for flags in ([clients], [peers], [clients, peers], ["--client-listen=0.0.0.0:7420", "--client-advertise=10.0.0.1:7420"]):
-            said = warnings(*flags)
-            self.assertEqual(len(said), 1, flags)
-            self.assertRegex(said[0], "warn.*--certificate")
-        subprocess.run([BIN / "lockd", "certificates", self.folder], check=True, capture_output=True)
-        self.assertEqual(warnings(clients, peers, "--certificate=node.crt", "--key=node.key", "--authority=authority.crt"), [])
 
 
 class MountPointTest(OwnMachine):

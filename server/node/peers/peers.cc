@@ -196,13 +196,14 @@ bool Peers::FoundIfDue() {
 }
 
 void Peers::WarnIfUnprotected() {
-  if (!context_.options.lacks_join_and_peers || context_.raft->configuration().voters.size() < 2 ||
+  if (!context_.options.would_found_alone || context_.raft->configuration().voters.size() < 2 ||
       std::exchange(has_warned_of_flags_, true)) {
     return;
   }
   context_.outbox.Warn(
-      "this member has neither --join nor --peers, so it may form a second cluster if it loses its "
-      "data directory; set --join to the peer address of another member");
+      "this member has neither --join nor --peers with other nodes, so it may form a second "
+      "cluster if it loses its data directory; replace any --peers with --join and the peer "
+      "address of another member");
 }
 
 void Peers::Housekeep(const std::string& obstacle) {

@@ -167,6 +167,14 @@ MemberChanges::Step MemberChanges::StepOfAdd(Waiting& waiting) const {
                      "; ids only increase, and only a restore from a backup starts them again"));
   }
   raft::Configuration to = context_.raft->configuration();
+  // The advice is neither --join nor more --peers, because both stop a node that is still alone.
+  const NodeOptions& own = context_.options;
+  if (own.is_on_network && own.would_found_alone && to.voters.size() == 1) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "node ", own.node_id,
+        " lists only itself in --peers, so it would form a second cluster if it lost its disk. "
+        "Remove that setting, restart the node, and repeat this command"));
+  }
   to.learners = With(std::move(to.learners), id);
   return Change{std::move(to),
                 {state::Member{.node_id = id, .peer_address = waiting.wire.peer_address()}}};

@@ -46,7 +46,7 @@ def start(stack: contextlib.ExitStack, *command: str | Path, stderr: int | None 
 def node_flags(node: int, folder: Path) -> list[str]:
     return [f"--node-id={node}", f"--data-dir={folder}/{node}", f"--client-listen=127.0.0.1:{CLIENT_PORT + node}",
             f"--http-listen=127.0.0.1:{HEALTH_PORT + node}", f"--peer-listen={SlowLinks.NEAR}:{PEER_PORT + node}",
-            f"--peer-advertise={SlowLinks.FAR}:{PEER_PORT + node}", "--snapshot-log-bytes=8MiB", "--log-level=error"]
+            f"--peer-advertise={SlowLinks.FAR}:{PEER_PORT + node}", "--tls=optional", "--snapshot-log-bytes=8MiB", "--log-level=error"]
 
 
 def measure(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> None:
@@ -55,7 +55,11 @@ def measure(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> None:
     links.round_trip = arguments.round_trip_ms / 1000
     subprocess.run(["ip", "link", "set", "slow", "txqueuelen", "10000"], check=True)  # The delay must lose no packets.
     os.environ["LOCKD_ENDPOINTS"] = f"127.0.0.1:{CLIENT_PORT + LEADER}"
-    start(stack, arguments.leader or arguments.bin / "lockd", *node_flags(LEADER, folder))
+    leader = [arguments.leader or arguments.bin / "lockd", *node_flags(LEADER, folder)]
+    with contextlib.ExitStack() as first_run:  # A node that lists only itself accepts no new member.
+        start(first_run, *leader, f"--peers={LEADER}={SlowLinks.FAR}:{PEER_PORT + LEADER}")
+        wait_for("the new cluster", lambda: metric(LEADER, "is_leader"))
+    start(stack, *leader)
     wait_for("the leader", lambda: metric(LEADER, "is_leader"))
     start(stack, arguments.bin / "lockbench", f"--held={arguments.locks}", f"--rate={arguments.rate}", "--seconds=900",
           stderr=subprocess.DEVNULL)

@@ -76,7 +76,7 @@ class Lockd(Service):
     def flags(self, node: int) -> list[str]:
         return [f"--node-id={node}", f"--api-listen=127.0.0.1:{API_PORT + node}", f"--http-listen=127.0.0.1:{HEALTH_PORT + node}",
                 f"--client-listen=127.0.0.1:{CLIENT_PORT + node}", f"--peer-listen={SlowLinks.NEAR}:{PEER_PORT + node}",
-                f"--peer-advertise={SlowLinks.FAR}:{PEER_PORT + node}",
+                f"--peer-advertise={SlowLinks.FAR}:{PEER_PORT + node}", "--tls=optional",
                 "--peers=" + ",".join(f"{each}={SlowLinks.FAR}:{PEER_PORT + each}" for each in NODES)]
 
     def leads(self, node: int) -> bool:

@@ -142,7 +142,8 @@ class Hosts(Cluster):
         if self._has_names:
             flags += (f"--client-advertise={self.named(self.endpoints[node], node)}", f"--http-hosts={self._names[-1]}",
                       f"--peer-advertise={self.named(self.peers[node], node)}",
-                      "--peers=" + ",".join(f"{each + 1}={self.named(self.peers[each], each)}" for each in self._all))
+                      "--peers=" + ",".join(f"{each + 1}={self.named(self.peers[each], each)}" for each in self._all),
+                      "--tls=required" if self.has_tls else "--tls=optional")
         super().start(node, *flags, programs=wrapper.parent)
 
     def named(self, address: str, node: int | None = None) -> str:

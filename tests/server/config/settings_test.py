@@ -13,6 +13,7 @@ from setting_cases import setting_cases
 del os.environ["LOCKD_BIN"]  # A node would warn of it.
 
 TLS = "certificate = node.crt\nkey = node.key\nauthority = authority.crt\n"
+ALONE = "tls = optional\npeers = 1=localhost:1\n"
 HTTP = "http-listen = 127.0.0.1:0\n"
 
 # The file, and the start of its only warning.
@@ -26,9 +27,9 @@ DOUBTFUL = (
     ("peers = 1=localhost:1,2=localhost:2 ; 3=localhost:3", 'peers: "; 3=localhost:3" is ignored'),
     ("peers = [1=localhost:1 ; 2=localhost:2\n3=localhost:3]", 'peers: "; 2=localhost:2" is ignored'),
     ("peers = 1=localhost 2=localhost:2", 'peers: "localhost 2=localhost" is used as one host name'),
-    ("join = $SEED:1\nnode-id = 4\nclient-advertise = a:1", 'join: "$SEED" is used as one host name'),
-    ("client-advertise = a,b:1", 'client-advertise: "a,b" is used as one host name'),
-    ("peer-advertise = ${POD}:1", 'peer-advertise: "${POD}" is used as one host name'),
+    ("join = $SEED:1\nnode-id = 4\nclient-advertise = a:1\ntls = optional", 'join: "$SEED" is used as one host name'),
+    (f"client-advertise = a,b:1\n{ALONE}", 'client-advertise: "a,b" is used as one host name'),
+    ("peer-advertise = ${POD}:1\n" + ALONE, 'peer-advertise: "${POD}" is used as one host name'),
     (f"node-identities = a.test b.test\n{TLS}", 'node-identities: "a.test b.test" is one name'),
     ("cluster-name = prod ; node-id = 2", 'cluster-name: "; node-id = 2" is ignored'),
     ("cluster-name = prod node-id = 2", 'cluster-name: "prod node-id = 2" is one value'),
@@ -38,8 +39,8 @@ DOUBTFUL = (
     ("data-dir =", "data-dir is empty, so the default ./lockd-data applies"),
     ("[lockd] node-id = 2", '"node-id = 2" after the section is ignored'),
     ("audit = off", 'audit: "off" is the name of a file'),
-    ("tls = required", "tls: has no effect, and TLS is off"),
-    ("client-certificates = required", "client-certificates: has no effect, and TLS is off"),
+    ("tls = required", "tls: does not turn TLS on"),
+    ("client-certificates = required", "client-certificates: does not turn TLS on"),
     ("metric-prefixes = jobs/", "metric-prefixes: has no effect without --http-listen"),
     ("metric-jobs = report", "metric-jobs: has no effect without --http-listen"),
     (f"metric-jobs = report billing\n{HTTP}", 'metric-jobs: "report billing" is one name'),

@@ -49,7 +49,7 @@ TEST(LockctlMember, AnAddShowsTheIdAndTheLineThatStartsIt) {
   EXPECT_THAT(text, ::testing::StartsWith("node 4 is a learner of the cluster\n"));
   EXPECT_THAT(text, HasSubstr("\n  lockd --join b:7421 --node-id 4 --cluster-name prod "
                               "--peer-listen d:7451 --client-listen d:7450 "
-                              "--data-dir ./lockd-data-4\n"));
+                              "--data-dir ./lockd-data-4 --tls optional\n"));
   const Json json = ToJson(answer);
   EXPECT_EQ(json["result"], "done");
   EXPECT_EQ(json["node_id"], "4");
@@ -58,7 +58,18 @@ TEST(LockctlMember, AnAddShowsTheIdAndTheLineThatStartsIt) {
   EXPECT_THAT(json["start"].get<std::vector<std::string>>(),
               ElementsAre("lockd", "--join", "b:7421", "--node-id", "4", "--cluster-name", "prod",
                           "--peer-listen", "d:7451", "--client-listen", "d:7450", "--data-dir",
-                          "./lockd-data-4"));
+                          "./lockd-data-4", "--tls", "optional"));
+}
+
+TEST(LockctlMember, TheLineKeepsTlsRequiredWithCertificatesOrOnLoopback) {
+  MemberAnswer answer = Answer(MemberAction::kAdd, ChangeMembersStatus::kDone);
+  answer.tls_flags = {"--certificate", "node.crt"};
+  EXPECT_THAT(ToText(answer), HasSubstr("./lockd-data-4 --certificate node.crt\n"));
+  answer.tls_flags.clear();
+  for (const char* const address : {"127.0.0.2:7451", "[::1]:7451", "LocalHost:7451"}) {
+    answer.record.members.back() = Added(4, address);
+    EXPECT_THAT(ToText(answer), HasSubstr("./lockd-data-4\n"));
+  }
 }
 
 TEST(LockctlMember, WhatHasRunAlreadyNeedsNoStart) {

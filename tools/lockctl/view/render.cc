@@ -124,6 +124,11 @@ std::vector<std::string> LineToRun(const MemberAnswer& answer) {
   std::vector<std::string> words =
       StartLine(*member, answer.record.members, answer.record.cluster_name);
   words.insert(words.end(), answer.tls_flags.begin(), answer.tls_flags.end());
+  // The cluster has accepted this client without TLS, and so must the new node.
+  if (answer.tls_flags.empty() &&
+      !ParseHostPort(member->peer_address).value_or(HostPort()).is_loopback()) {
+    words.insert(words.end(), {"--tls", "optional"});
+  }
   return words;
 }
 

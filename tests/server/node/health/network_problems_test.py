@@ -132,8 +132,8 @@ class NetworkTest(OwnNetworkTest):
 
     def test_check_config_warns_of_a_loopback_client_address(self):
         def check(*flags):
-            return subprocess.run([BIN / "lockd", "--check-config", f"--data-dir={folder}", *flags], check=True,
-                                  capture_output=True, text=True).stderr
+            return subprocess.run([BIN / "lockd", "--check-config", f"--data-dir={folder}", "--tls=optional", *flags],
+                                  check=True, capture_output=True, text=True).stderr
 
         folder = self.enterContext(tempfile.TemporaryDirectory())
         run("ip", "address", "add", "10.0.0.1/24", "dev", "lo")

@@ -1,6 +1,6 @@
-"""One node lacks --join or --peers. It must harm no other node, and its advice must lead to one healthy cluster.
+"""One node lists only itself in --peers by mistake. It must harm no other node, and its advice must lead to one healthy cluster.
 
-The nodes use TLS and addresses other than loopback, where there is no founding delay. This needs root.
+The nodes use TLS and addresses other than loopback, because loopback has no founding delay. This needs root.
 """
 import ctypes
 import json
@@ -45,8 +45,18 @@ class Hosts(SecureCluster):
     def peers_flag(self, size):
         return "--peers=" + ",".join(f"{node + 1}={self.peers[node]}" for node in range(size))
 
+    def alone_flag(self, node):
+        return f"--peers={node + 1}={self.peers[node]}"
+
+    def found_alone(self):
+        """Leaves node 0 stopped. It accepts new members only after a restart without --peers."""
+        self.start(0, self.alone_flag(0))
+        self.nodes[0].await_log("serving as leader").stop()
+
     def form(self, age):
         """Returns a lock that is held. The log of an old cluster no longer has its beginning."""
+        if self.size == 1:
+            self.found_alone()
         for node in range(self.size):
             self.start(node, self.founders)
         self.leader()
@@ -90,7 +100,7 @@ class Hosts(SecureCluster):
     def start_alone(self, node):
         """Returns the node's advice. On a busy machine, the first dial may come after the founding delay."""
         for _ in range(5):
-            self.start(node, "--peers=")
+            self.start(node, self.alone_flag(node))
             eventually(lambda: STRAY in self.nodes[node].log() or "serving as leader" in self.nodes[node].log())
             if "serving as leader" not in self.nodes[node].log():
                 return self.get(node, "/health")[1]
@@ -231,7 +241,7 @@ class ForgottenFlagsTest(unittest.TestCase):
         self.assertIn("another --peer-listen, or another --cluster-name and an empty data directory", advice)
         for flag in f"--peer-listen={HOSTS[0]}:7431", "--cluster-name=other":
             hosts.wipe(0)
-            hosts.start(0, "--peers=", flag)
+            hosts.start(0, hosts.alone_flag(0), flag)
             hosts.ask("lock", "job", "--try", "--endpoints", hosts.endpoints[0], "--", "true")
         hosts.kill(0)
         self.assert_serves(hosts, job)
@@ -241,6 +251,7 @@ class ForgottenFlagsTest(unittest.TestCase):
         hosts = Hosts(self, 1)
         hosts.start(1, f"--join={hosts.peers[0]}")
         hosts.nodes[1].await_log("waiting to join")
+        hosts.found_alone()
         hosts.start(0, "--peers=")
         hosts.ask("member", "add", hosts.peers[1])
         self.assert_healthy_under(hosts, 2, 2)

@@ -240,7 +240,7 @@ class FirstNodeTest(unittest.TestCase):
     def lose_disk(self, *flags):
         self.machines.kill(0)
         shutil.rmtree(self.machines.folder / "0")
-        self.machines.start(0, "--peers=", *flags)
+        self.machines.start(0, *(flags or ["--peers="]))
 
     def assert_stray(self, reason):
         machines = self.machines
@@ -272,16 +272,17 @@ class FirstNodeTest(unittest.TestCase):
         self.grow()
         machines.nodes[0].await_log("neither --join nor --peers")
         peer = machines.peers[0]
-        flags = f"--peer-listen=0.0.0.0:{peer.split(':')[1]}", f"--peer-advertise={peer}"
+        flags = f"--peer-listen=0.0.0.0:{peer.split(':')[1]}", f"--peer-advertise={peer}", "--tls=optional"
+        alone = f"--peers=1={peer}"
         machines.stop(0)
         (machines.folder / "log0").unlink()
-        self.lose_disk(*flags)
+        self.lose_disk(alone, *flags)
         self.assert_stray("another cluster of this name dials it")
         self.assertNotIn("serving as leader", machines.log(0))
         self.assertNotIn("neither --join", machines.log(1))
         for node in 1, 2:
             machines.stop(node)
-        machines.restart(0, "--peers=", *flags)
+        machines.restart(0, alone, *flags)
         machines.at(0, "lock", "job", "--", "true")
 
     def test_with_join_it_restarts_as_a_member_and_founds_nothing(self):
