@@ -372,7 +372,12 @@ absl::Status Server::TryToListen(const DescriptorBudget& descriptors) {
 
 absl::Status Server::ListenForHttp(size_t connections_max) {
   if (!config_.http_listen) return absl::OkStatus();
+  const absl::StatusOr<bool> is_loopback = net::Listener::IsLoopback(*config_.http_listen);
+  if (!is_loopback.ok()) return is_loopback.status();
   http::HttpPortOptions options;
+  options.requires_tls =
+      config_.tls == "required" && (!config_.certificate.empty() || !*is_loopback);
+  options.requires_certificate = config_.client_certificates == "required";
   options.refused_max = connections_max / 5;
   options.connections_max = connections_max - options.refused_max;
   options.hosts = AllowedHostsOf(config_, *config_.http_listen, runner_->identity());

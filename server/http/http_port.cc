@@ -42,7 +42,8 @@ Visit VisitOf(const Request& request, const Channel& channel) {
           .authorization = request.authorization,
           .asker = channel.credentials(),
           .hosts = request.hosts,
-          .requires_host = request.is_http_1_1};
+          .requires_host = request.is_http_1_1,
+          .has_certificate = channel.has_certificate()};
 }
 
 // Browsers keep their connections open. A failing probe would get a healthy node restarted.

@@ -43,6 +43,8 @@ struct HttpPortOptions {
   std::function<std::shared_ptr<tls::TlsContext>()> tls_context{};
   AllowedHosts hosts{};
   const ApiMetrics* api_metrics = nullptr;  // must outlive the port
+  bool requires_tls = false;                // see SiteOptions
+  bool requires_certificate = false;
 };
 
 class HttpPort {
@@ -70,7 +72,11 @@ class HttpPort {
   boost::asio::io_context io_{1};
   net::Listener listener_{&io_};
   NodeQuerier querier_;
-  Site site_{&querier_, {.hosts = options_.hosts, .api_metrics = options_.api_metrics}};
+  Site site_{&querier_,
+             {.hosts = options_.hosts,
+              .api_metrics = options_.api_metrics,
+              .requires_tls = options_.requires_tls,
+              .requires_certificate = options_.requires_certificate}};
   std::thread thread_;
 };
 

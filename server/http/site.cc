@@ -137,11 +137,25 @@ Json OverviewToJson(const NodeStatus& node, const node::Diagnostics& diagnostics
           {"lost", LostToJson(diagnostics)}};
 }
 
-// Returns an error response if the request is not addressed to this node (RFC 9112, section 3.2).
-std::optional<Response> CheckHost(const Visit& visit, Page page, const AllowedHosts& allowed) {
+// Returns an error response if the request is not addressed to this node (RFC 9112, section 3.2),
+// or if the client port would refuse the visitor.
+std::optional<Response> CheckVisit(const Visit& visit, Page page, const SiteOptions& options) {
   // Probes use any name, and these pages contain no secrets.
   if (page == Page::kHealth || page == Page::kLive || page == Page::kMetrics) return std::nullopt;
-  return allowed.CheckRequest(visit.target, visit.hosts, visit.requires_host);
+  std::optional<Response> refusal =
+      options.hosts.CheckRequest(visit.target, visit.hosts, visit.requires_host);
+  if (refusal || page == Page::kFile) return refusal;
+  if (!visit.asker.is_encrypted && options.requires_tls) {
+    return Refusal(403,
+                   "this page needs TLS. To sign in, use https:// on this port. If the node has no "
+                   "certificate, give it one, or set `tls = optional` on a trusted network");
+  }
+  if (visit.asker.is_encrypted && options.requires_certificate && !visit.has_certificate) {
+    return Refusal(403,
+                   "this page needs a client certificate (to accept an access token alone, lockd "
+                   "needs --client-certificates optional)");
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -153,7 +167,7 @@ asio::awaitable<Response> Site::Respond(Visit visit) {
   const std::string token = TokenIn(visit.authorization);
   if (asker.is_encrypted && !token.empty()) asker.token_sha256 = tls::Sha256(token);
   const Route& route = std::get<Route>(found);
-  if (std::optional<Response> refusal = CheckHost(visit, route.page, options_.hosts)) {
+  if (std::optional<Response> refusal = CheckVisit(visit, route.page, options_)) {
     co_return *std::move(refusal);
   }
   Response response = co_await Show(&asker, route);

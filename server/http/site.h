@@ -29,6 +29,9 @@ struct SiteOptions {
   size_t locks_max = 1'000;  // per response; a Link header points to the next page
   AllowedHosts hosts{};
   const ApiMetrics* api_metrics = nullptr;
+  // What a visitor needs for pages with locks or sessions, even without a policy.
+  bool requires_tls = false;
+  bool requires_certificate = false;  // of visitors that use TLS
 };
 
 struct Visit {
@@ -38,6 +41,7 @@ struct Visit {
   node::Credentials asker{};         // from the connection's TLS handshake
   std::vector<std::string> hosts{};  // the Host headers
   bool requires_host = false;        // true from HTTP/1.1 on
+  bool has_certificate = false;
 };
 
 // Returns the response to /health, on either port.

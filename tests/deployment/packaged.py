@@ -57,7 +57,7 @@ def package() -> Path:
 def image() -> Path:
     field = subprocess.check_output(["dpkg-deb", "--field", package(), "Depends"], text=True)
     dependencies = [entry.split()[0] for entry in field.split(",")]
-    return debian_image(["cron", "curl", "logrotate", "openssh-server", "procps", "tzdata", *dependencies], ["prometheus"])
+    return debian_image(["cron", "curl", "logrotate", "openssh-server", "openssl", "procps", "tzdata", *dependencies], ["prometheus"])
 
 
 class HostsTest(unittest.TestCase):

@@ -11,7 +11,7 @@ import unittest
 from pathlib import Path
 
 import lockd
-from nodes import BIN, TIMEOUT, Node, eventually
+from nodes import BIN, TIMEOUT, Cluster, Node, SecureCluster, eventually
 
 CLONE_NEWNS, CLONE_NEWNET = 0x00020000, 0x40000000
 SMALL = "--segment-bytes=1MiB"
@@ -38,6 +38,8 @@ ON_LOOPBACK = (
     "--client-advertise=localhost:7420 --peer-advertise=[::1]:7421",
     "--http-listen=0.0.0.0:7422",
 )
+OPEN_PAGES = ("/health", "/health/live", "/metrics", "/", "/page.js")
+LOCK_PAGES = ("/locks", "/explain/secret", "/overview", "/data/locks", "/data/lock?name=secret", "/data/sessions")
 
 
 def run(*words):
@@ -181,6 +183,50 @@ class EmptyDirectoryTest(OwnNetwork):
         self.start(*FIRST, *TLS, "--peers=1=10.0.0.1:7421").await_log("may form a second cluster").stop()
         shutil.rmtree(self.folder / "lockd-data")
         self.assertIn("has lost its data", self.refusal(*FIRST, *TLS))
+
+
+class PagesTest(OwnNetwork):
+    def move(self, cluster, *flags):
+        """Restarts the node with its HTTP port beyond loopback."""
+        cluster.stop(0)
+        cluster.sites[0] = "10.0.0.1:7422"
+        cluster.start(0, *flags)
+        cluster.leader()
+
+    def expect(self, cluster, tls, refusal=None, authorization=""):
+        for path in OPEN_PAGES:
+            self.assertEqual(cluster.get(0, path, tls)[0], 200, path)
+        for path in LOCK_PAGES:
+            status, body = cluster.get(0, path, tls, authorization)
+            self.assertEqual(status, 403 if refusal else 200, path)
+            self.assertIn(refusal or "", body)
+        self.assertEqual("secret" in cluster.get(0, "/locks", tls, authorization)[1], not refusal)
+
+    def test_with_certificates_the_pages_need_what_the_client_port_needs(self):
+        cluster = SecureCluster(self, 1, SMALL, "--client-certificates=required")
+        cluster.ask("acquire", "secret", "--ttl=1h", "--lease-file=lease")
+        admin, stranger = cluster.tls("admin"), cluster.tls("stranger")
+        admin.check_hostname = stranger.check_hostname = False
+        self.expect(cluster, None, "use https://")
+        self.move(cluster)
+        self.expect(cluster, None, "use https://")
+        self.expect(cluster, stranger, "needs a client certificate")
+        self.expect(cluster, stranger, "needs a client certificate", "Bearer any")
+        self.expect(cluster, admin)
+        self.move(cluster, "--client-certificates=optional")
+        self.expect(cluster, None, "use https://")
+        self.expect(cluster, stranger)
+        self.move(cluster, "--tls=optional")
+        self.expect(cluster, None)
+
+    def test_without_certificates_they_need_loopback_or_tls_optional(self):
+        cluster = Cluster(self, 1, SMALL)
+        cluster.ask("acquire", "secret", "--ttl=1h", "--lease-file=lease")
+        self.expect(cluster, None)
+        self.move(cluster)
+        self.expect(cluster, None, "`tls = optional`")
+        self.move(cluster, "--tls=optional")
+        self.expect(cluster, None)
 
 
 unittest.main()

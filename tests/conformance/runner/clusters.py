@@ -69,14 +69,14 @@ class Cluster(nodes.SecureCluster):
 
     def explain(self, name: str) -> dict[str, Any]:
         """Returns the holders and the queue of a name. With several nodes, the result can be slightly stale."""
-        found: dict[str, Any] | None = poll(lambda: self._read(self._up()[0], f"/explain/{name}", self._http_tls))
+        found: dict[str, Any] | None = poll(lambda: self._read_locks(f"/explain/{name}"))
         if not found:
             raise RuntimeError(f"the cluster does not show the lock {name}")
         return found
 
     def holds(self) -> list[tuple[str, dict[str, Any]]]:
         """Returns each hold of the first 1,000 locks, with its name. It can be as stale as `explain`."""
-        pages = poll(lambda: [page] if (page := self._read(self._up()[0], "/locks", self._http_tls)) is not None else None)
+        pages = poll(lambda: [page] if (page := self._read_locks("/locks")) is not None else None)
         if not pages:
             raise RuntimeError("the cluster does not list its locks")
         locks = [lock if lock["holds"] == len(lock["holders"]) else self.explain(lock["lock_id"]) for lock in pages[0]]
@@ -122,6 +122,9 @@ class Cluster(nodes.SecureCluster):
             if any(self._leader_of(node) in self._up() for node in self._up()):
                 self._healthy_at.append(time.monotonic())
 
+    def _read_locks(self, path: str) -> Any:
+        return self._read(self._up()[0], path, self._http_tls or (self.tls("admin") if self.has_tls else None))
+
     def _read(self, node: int, path: str, tls: ssl.SSLContext | None = None) -> Any:
         # Cluster.get would wait for a minute if the node is frozen during the request.
         site = (http.client.HTTPSConnection(self.sites[node], timeout=2, context=tls) if tls
@@ -147,10 +150,6 @@ class TunnelledTlsNode(TunnelledNode):
     """The same with TLS."""
 
     has_tls = True
-
-    def __init__(self, scope: unittest.TestCase) -> None:
-        super().__init__(scope)
-        self._http_tls = self.tls("admin")
 
 
 class BalancedNode(TunnelledTlsNode):

@@ -77,7 +77,7 @@ class ProtocolTest(unittest.TestCase):
             self.assertEqual(self.status(f"GET {target} HTTP/1.0"), 400, target)
 
     def test_only_known_hosts_are_served(self):
-        cluster = SecureCluster(self, 1, "--http-hosts=locks.example, second.example")
+        cluster = SecureCluster(self, 1, "--http-hosts=locks.example, second.example", "--tls=optional")
         for host, status in (("LocalHost.:80", 200), ("[::1]:7422", 200), ("192.0.2.1", 200), ("locks.example:443", 200),
                              ("Second.Example", 200), (socket.gethostname(), 200), ("other.example", 421),
                              ("localhost.other.example", 421), ("127.0.0.1.other.example", 421), ("a b", 400), ("[x]", 400)):
