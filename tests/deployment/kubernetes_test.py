@@ -134,10 +134,12 @@ class Operator:
             return {pod["metadata"]["uid"] for pod in self.get("pods -l app.kubernetes.io/name=lockd")["items"]}
 
         before = pod_ids()
+        assert "accepted" in self.paste("lockd-check")
         # A rollout mostly waits, so the other namespaces use the time.
         self.host.path("rollout.sh").write_text(self.block("rollout restart statefulset"))
         self.host.run("(set +e; bash -e rollout.sh; echo status $?) &>rollout.log &")
-        kubernetes_variants.check_all(self.host, self.block("s/NAMESPACE/"))
+        kubernetes_variants.check_all(self.host, self.block("s/NAMESPACE/"), self.block("LOCKD_TLS=optional"),
+                                      self.block("lockd-check"))
         output = self.wait_for("grep -q ^status rollout.log && cat rollout.log")
         assert "3/3" in output and output.endswith("status 0\n"), output
         assert len(pod_ids() - before) == 3

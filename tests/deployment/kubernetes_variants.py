@@ -75,12 +75,21 @@ def check_upgrades(host):
     space.run("apply --dry-run=server -f lockd.yaml")
 
 
-def check_ipv6_without_tls(host):
+def check_ipv6_without_tls(host, plain_block, check_block):
     space = Namespace(host, "plain")
     for service in "lockd", "lockd-clients":
         space.objects[f"Service/{service}"]["spec"]["ipFamilies"] = ["IPv6"]
+    host.run(plain_block.replace("kubectl", space.kubectl))
     space.start()
     space.run("rollout status statefulset/lockd")
+    # The manifest alone does not allow plain TCP, and the check before an upgrade finds that out.
+    space.run("delete configmap lockd-tls")
+    status, output = host.attempt(check_block.replace("kubectl", space.kubectl).replace("--timeout=2m", "--timeout=2s"))
+    assert status != 0 and "accepted" not in output, output
+    space.run("wait pod -l app.kubernetes.io/name=lockd-check --for=jsonpath='{.status.phase}'=Failed --timeout=5m")
+    assert "tls = optional" in space.run("logs check-lockd-0")
+    host.run(plain_block.replace("kubectl", space.kubectl))
+    assert "accepted" in host.run(check_block.replace("kubectl", space.kubectl))
     address = space.run("get service lockd-clients -o jsonpath='{.spec.clusterIP}'")
     for suffix in "", ".plain", ".plain.svc.cluster.local":
         host.wait_for(f"curl -fsSm 10 -H 'Host: lockd-clients{suffix}:7423' http://[{address}]:7423/v1/locks/job")
@@ -141,9 +150,9 @@ def check_late_certificates(host, cert_manager_block):
     space.run("delete statefulset/lockd")
 
 
-def check_all(host, cert_manager_block):
+def check_all(host, cert_manager_block, plain_block, check_block):
     check_pacing(host)
     check_pod_security(host)
     check_upgrades(host)
-    check_ipv6_without_tls(host)
+    check_ipv6_without_tls(host, plain_block, check_block)
     check_late_certificates(host, cert_manager_block)

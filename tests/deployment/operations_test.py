@@ -310,7 +310,10 @@ class Operator(HostsTest):
         self.nodes[1].run("LOCKD_CERTIFICATE=admin.crt " + self.block("deployment", "--check-config"))
         self.assertIn("healthy", self.paste("monitoring", "lockctl health"))
         self.assertIn('"serving":true', self.paste("monitoring", "7422/health"))
-        self.assertIn("billing/7", self.paste("web-ui", "Authorization: Bearer"))
+        self.assertIn("billing/7", self.paste("web-ui", "7422/locks"))
+        self.paste("web-ui", "pkcs12")
+        self.assertIn("billing/7", self.desk.run(
+            "curl --cacert tls/authority.crt --cert-type P12 --cert tls/admin.p12:import https://10.0.0.1:7422/locks"))
         self.desk.run("lockctl once report --period today --keep 72h -- true")
         self.assertRegex(self.paste("monitoring", "lockctl jobs"), "report +done +today")
         self.assertIn("billing-1", self.desk.run(billing + self.block("quotas", "lockctl whoami")))
@@ -404,10 +407,21 @@ class Operator(HostsTest):
         for host in (*self.members, *self.job_hosts):
             self.wait_for_voters(3)
             host.path("/etc/apt/apt.conf.d/reinstall").write_text('APT::Get::ReInstall "true";\n')
+            if host is self.members[0]:
+                self.upgrade_with_a_refused_configuration(host)
             page = "upgrades" if host in self.members else "deployment"
             self.assertRegex(self.paste(page, "apt install", host), "Unpacking lockd .* over")
         self.wait_for(self.block("upgrades", "raise-feature-level"))
         self.expect_elections(2)
+
+    def upgrade_with_a_refused_configuration(self, node):
+        process = node.run("systemctl show -P MainPID lockd")
+        node.run("sed -i.good -E '/^(certificate|key|authority|crl) =/d' /etc/lockd/lockd.conf")
+        status, output = node.attempt(self.block("upgrades", "apt install"))
+        self.assertEqual(status, 2, output)
+        self.assertRegex(output, "(?s)tls = optional.*before the next restart.*tls = optional")  # from the package, and the page
+        self.assertEqual(node.run("systemctl show -P MainPID lockd"), process)
+        node.run("mv /etc/lockd/lockd.conf.good /etc/lockd/lockd.conf")
 
     def replace_a_node(self):
         """The main path has used the id 4, so the ids are one higher than on the page."""

@@ -42,7 +42,11 @@ mount --no-mtab --bind /run/volume "$image/var/lib/lockd"
 container=(env -i "${environment[@]}" "$(command -v chroot)" "--userspec=$user" --groups= "$image")
 
 ip link set lo up
-"${container[@]}" "$program" --client-advertise localhost:7420 --peer-advertise localhost:7421 &
+flags=(--client-advertise localhost:7420 --peer-advertise localhost:7421)
+# The image overrides neither refusal.
+[[ $("${container[@]}" "$program" "${flags[@]}" --check-config 2>&1) == *'tls = optional`'* ]]
+[[ $("${container[@]}" "$program" "${flags[@]}" --tls optional --check-config 2>&1) == *'peers = 1=localhost:7421`'* ]]
+"${container[@]}" "$program" "${flags[@]}" --tls optional --peers 1=localhost:7421 &
 node=$!
 "${container[@]}" lockctl --timeout 30s lock job -- lockctl health --endpoint 127.0.0.1:7420
 kill $node

@@ -1,5 +1,5 @@
 # A cluster of three lockd nodes. See "Kubernetes" in docs/reference/containers.md.
-# For TLS, apply lockd-tls.yaml first.
+# Apply lockd-tls.yaml first. The nodes refuse to start without TLS, unless you turn it off as that page shows.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -25,7 +25,7 @@ kind: ConfigMap
 metadata:
   name: lockd-defaults
   labels: {app.kubernetes.io/name: lockd}
-# Empty values turn TLS off. lockd-tls.yaml overrides them.
+# Empty values mean no certificate. lockd-tls.yaml overrides them.
 data: {NODE_CERTIFICATE: "", NODE_KEY: "", NODE_AUTHORITY: ""}
 ---
 apiVersion: v1
