@@ -92,7 +92,7 @@ def other_cluster_at_members_address(program: Program) -> None:
         cluster.kill(node)
         cluster.nodes[node].wait()
         peer = free_address(cluster.scope).replace("127.0.0.1", HOSTS[node])
-        cluster.start(node, "--peers=", "--cluster-name=other", "--data-dir=other", f"--peer-listen={peer}")
+        cluster.start(node, f"--peers={node + 1}={peer}", "--cluster-name=other", "--data-dir=other", f"--peer-listen={peer}")
         cluster.ask("lock", "formed", "--try", "--endpoints", cluster.endpoints[node], "--", "true")
 
     hold = program.hold_with_spares()
