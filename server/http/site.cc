@@ -137,11 +137,15 @@ Json OverviewToJson(const NodeStatus& node, const node::Diagnostics& diagnostics
           {"lost", LostToJson(diagnostics)}};
 }
 
+// Probes use any host name, and these pages contain no secrets.
+bool IsProbe(Page page) {
+  return page == Page::kHealth || page == Page::kLive || page == Page::kMetrics;
+}
+
 // Returns an error response if the request is not addressed to this node (RFC 9112, section 3.2),
-// or if the client port would refuse the visitor.
+// or if it lacks TLS.
 std::optional<Response> CheckVisit(const Visit& visit, Page page, const SiteOptions& options) {
-  // Probes use any name, and these pages contain no secrets.
-  if (page == Page::kHealth || page == Page::kLive || page == Page::kMetrics) return std::nullopt;
+  if (IsProbe(page)) return std::nullopt;
   std::optional<Response> refusal =
       options.hosts.CheckRequest(visit.target, visit.hosts, visit.requires_host);
   if (refusal || page == Page::kFile) return refusal;
@@ -149,11 +153,6 @@ std::optional<Response> CheckVisit(const Visit& visit, Page page, const SiteOpti
     return Refusal(403,
                    "this page needs TLS. To sign in, use https:// on this port. If the node has no "
                    "certificate, give it one, or set `tls = optional` on a trusted network");
-  }
-  if (visit.asker.is_encrypted && options.requires_certificate && !visit.has_certificate) {
-    return Refusal(403,
-                   "this page needs a client certificate (to accept an access token alone, lockd "
-                   "needs --client-certificates optional)");
   }
   return std::nullopt;
 }
@@ -170,6 +169,11 @@ asio::awaitable<Response> Site::Respond(Visit visit) {
   if (std::optional<Response> refusal = CheckVisit(visit, route.page, options_)) {
     co_return *std::move(refusal);
   }
+  if (asker.is_encrypted && options_.requires_certificate && !visit.has_certificate &&
+      !IsProbe(route.page) && route.page != Page::kFile) {
+    if (std::optional<Response> refusal = co_await CheckToken(&asker))
+      co_return *std::move(refusal);
+  }
   Response response = co_await Show(&asker, route);
   if (response.status != 403) co_return response;
   // A 401 makes the browser prompt for the access token, and prompt again after a wrong one. A
@@ -184,6 +188,21 @@ asio::awaitable<Response> Site::Respond(Visit visit) {
     response.status = 401;
   }
   co_return response;
+}
+
+asio::awaitable<std::optional<Response>> Site::CheckToken(Asker asker) {
+  pb::WhoAmIRequest request;
+  request.set_stale(true);
+  const QueryResult answer =
+      co_await querier_.Query(*asker, Opcode::kWhoAmI, request.SerializeAsString());
+  const absl::StatusOr<pb::WhoAmIReply> visitor = Parsed<pb::WhoAmIReply>(answer);
+  if (!visitor.ok()) co_return Failure(visitor.status());
+  if (visitor->has_policy() && visitor->authentication() == pb::AUTHENTICATION_TOKEN) {
+    co_return std::nullopt;
+  }
+  co_return Refusal(
+      visitor->has_policy() ? 401 : 403,
+      "this page needs a client certificate, or an access token that the policy lists");
 }
 
 asio::awaitable<Response> Site::Show(Asker asker, Route route) {

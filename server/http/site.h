@@ -31,7 +31,7 @@ struct SiteOptions {
   const ApiMetrics* api_metrics = nullptr;
   // What a visitor needs for pages with locks or sessions, even without a policy.
   bool requires_tls = false;
-  bool requires_certificate = false;  // of visitors that use TLS
+  bool requires_certificate = false;  // of visitors that use TLS and have no access token
 };
 
 struct Visit {
@@ -62,6 +62,8 @@ class Site {
   // The credentials must outlive the call that receives them.
   using Asker = const node::Credentials*;
 
+  // Returns an error response unless the policy lists the visitor's access token.
+  boost::asio::awaitable<std::optional<Response>> CheckToken(Asker asker);
   boost::asio::awaitable<Response> Show(Asker asker, Route route);
   boost::asio::awaitable<Response> Health(Asker asker);
   boost::asio::awaitable<Response> Live(Asker asker);

@@ -219,6 +219,17 @@ class PagesTest(OwnNetwork):
         self.move(cluster, "--tls=optional")
         self.expect(cluster, None)
 
+    def test_an_access_token_of_the_policy_replaces_the_certificate(self):
+        cluster = SecureCluster(self, 1, SMALL, "--client-certificates=required")
+        cluster.set_policy('[[rule]]\nwho = ["anonymous"]\nmay = ["read"]\nnames = [""]\n')
+        cluster.ask("acquire", "billing/secret", "--ttl=1h", "--lease-file=lease")
+        stranger = cluster.tls("stranger")
+        for authorization in "", "Bearer wrong":
+            for path in LOCK_PAGES:
+                self.assertEqual(cluster.get(0, path, stranger, authorization)[0], 401, path)
+        status, body = cluster.get(0, "/locks", stranger, f"Bearer {cluster.token()}")
+        self.assertEqual((status, "billing/secret" in body), (200, True))
+
     def test_without_certificates_they_need_loopback_or_tls_optional(self):
         cluster = Cluster(self, 1, SMALL)
         cluster.ask("acquire", "secret", "--ttl=1h", "--lease-file=lease")
