@@ -92,6 +92,17 @@ std::string DelayAdvice(const Config& config, const state::LockDatabase& databas
       database.last_number(), "\n\n");
 }
 
+// About the clients whose locks the delay may not cover.
+std::string WaitAdvice(const Config& config, const state::LockDatabase& database) {
+  if (config.feature_level_max < 7) {
+    return "Before that, let the longest TTL of your clients pass since the old cluster stopped: "
+           "locks\nthat were granted after the backup may still be in use.\n";
+  }
+  if (database.feature_level() >= 7) return "";
+  return "This backup knows only the TTLs of its own sessions. If other clients use a longer one,\n"
+         "first let the longest TTL of your clients pass since the old cluster stopped.\n";
+}
+
 // The owner of the parent is probably the node's user, who cannot read what root has written.
 std::string OwnerAdvice(const std::string& directory) {
   struct stat parent {};
@@ -110,11 +121,7 @@ std::string Report(const Config& config, const std::string& file, const LoadedSn
       config.cluster_name, " from ", file, ": the state of cluster ", old_cluster, " after entry ",
       backup.id.base.index, ", ", database.CountHeldLocks(), " held locks\n",
       DelayAdvice(config, database, delayed_until), "Restore the same file for each of the nodes ",
-      FormatPeers(config.peers), ", and start them all.\n",
-      config.feature_level_max >= 7 && database.feature_level() >= 7
-          ? ""
-          : "Before that, let the longest TTL of your clients pass since the old cluster stopped: "
-            "locks\nthat were granted after the backup may still be in use.\n");
+      FormatPeers(config.peers), ", and start them all.\n", WaitAdvice(config, database));
 }
 
 // Removes `flag` and its value.

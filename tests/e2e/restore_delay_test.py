@@ -60,7 +60,8 @@ class RestoreDelayTest(unittest.TestCase):
         cluster.start(0)
         self.assertEqual(cluster.lockctl("lock", "other", "--try", "--", "true").returncode, 123)
         for _ in range(2):
-            cluster.ask(*command.split())
+            ended = cluster.lockctl(*command.split())
+            self.assertEqual((ended.returncode, ended.stderr), (0, "lockctl: the restore no longer delays any lock\n"))
         waiter.expect("granted").exits(0)
         self.assertNotIn("restore", cluster.ask("health"))
         self.assertIn("an operator ends the delay after the restore", cluster.log(0))

@@ -43,14 +43,14 @@ std::string Removed(NodeId node, ClusterId cluster) {
 // About a node that is alone in its cluster, for others that expect it in theirs.
 std::string FoundedAlone(NodeId node) {
   return absl::StrCat(". If these nodes should form one cluster, node ", node,
-                      " was first started without --peers: stop it, and start it with the --peers "
+                      " was first started alone: stop it, and start it with the --peers "
                       "of the others and an empty --data-dir");
 }
 
 std::string LostAndFoundedAlone(ClusterId cluster, NodeId node) {
   return absl::StrCat(". Cluster ", cluster, " knows node ", node,
                       " with another data directory. If that directory was lost and the node was "
-                      "started without --peers, it has bootstrapped a separate cluster, which "
+                      "started alone, it has bootstrapped a separate cluster, which "
                       "grants the same locks: stop it, remove it from cluster ",
                       cluster, " (lockctl member remove ", node,
                       "), add it as a new member, and start it with --rejoin. If it has granted "

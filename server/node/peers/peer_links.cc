@@ -198,9 +198,10 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
   }
   if (formation_.is_forming_alone()) {
     Refuse(id, pb::ERROR_CODE_IDENTITY,
-           absl::StrCat("node ", options_.node_id,
-                        " was started alone, without --join or --peers, so it joins no cluster; "
-                        "if this persists, see its log"));
+           absl::StrCat(
+               "node ", options_.node_id,
+               " was started without --join or other nodes in --peers, so it joins no cluster; "
+               "if this persists, see its log"));
     return;
   }
   // If this node became the leader, it would raise the level, and that peer would exit.

@@ -16,7 +16,7 @@ class LoneInitialMember : public testing::Test {
     env.options(id).bootstrap_members = {peers[static_cast<size_t>(id - 1)]};
   }
   // Returns true if the node has logged the explanation.
-  bool IsTold(int id) { return env.Noted(id, "was first started without --peers"); }
+  bool IsTold(int id) { return env.Noted(id, "was first started alone: stop"); }
 
   NodeEnv env{3};
   std::vector<state::Member> peers;

@@ -127,6 +127,7 @@ int UnlockOldHolds(FencingToken through, UnlockOptions options, const Arguments&
     std::cout << nlohmann::ordered_json{{"holds_ended", *ended}}.dump() << '\n';
   } else {
     std::cout << "ended " << *ended << (*ended == 1 ? " hold\n" : " holds\n");
+    std::cerr << "lockctl: the restore no longer delays any lock\n";
   }
   return kExitOk;
 }
