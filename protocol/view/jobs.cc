@@ -76,12 +76,14 @@ JobState ScheduledJob::StateAt(int64_t now, int64_t within_ms) const {
   return lock.holder ? JobState::kRunning : JobState::kDone;
 }
 
-void JobTable::Expect(absl::string_view name) {
-  ScheduledJob* const job = Find(name);
-  (job != nullptr ? job : Insert(name))->is_expected = true;
+void JobTable::Expect(absl::string_view name, JobLock lock) {
+  ScheduledJob* job = Find(name);
+  if (job == nullptr) job = Insert(name);
+  job->is_expected = true;
+  job->lock = std::move(lock);
 }
 
-void JobTable::Add(const MarkerName& name, MarkerHold marker) {
+void JobTable::Add(const MarkerName& name, MarkerHold marker, JobLock lock) {
   ScheduledJob* job = Find(name.job);
   if (job == nullptr) {
     if (room_ == 0) {
@@ -91,6 +93,7 @@ void JobTable::Add(const MarkerName& name, MarkerHold marker) {
     --room_;
     job = Insert(name.job);
   }
+  job->lock = std::move(lock);
   if (!name.is_failure) {
     std::vector<int64_t>& times = job->success_times;
     times.insert(std::ranges::upper_bound(times, marker.timestamp), marker.timestamp);

@@ -20,6 +20,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/string_view.h"
 #include "protocol/base/ids.h"
+#include "protocol/view/records.h"
 
 namespace lockd {
 
@@ -37,16 +38,6 @@ struct MarkerHold {
   int64_t timestamp = 0;
   int64_t expiration_time = 0;
   std::string owner_id{};
-};
-
-// The state of a job's own lock.
-struct JobLock {
-  struct Holder {
-    std::string owner_id;
-    int64_t timestamp = 0;
-  };
-  std::optional<Holder> holder{};
-  bool was_lost = false;  // The last run has not released it.
 };
 
 // The most urgent first.
@@ -86,14 +77,8 @@ class JobTable {
   JobTable& operator=(const JobTable&) = delete;
 
   // Lists the job even if it has no marker.
-  void Expect(absl::string_view name);
-  void Add(const MarkerName& name, MarkerHold marker);
-  // Returns the first job whose lock has not been set, or null if there is none.
-  [[nodiscard]] const ScheduledJob* NextWithoutLock() const {
-    return with_lock_ < jobs_.size() ? &jobs_[with_lock_] : nullptr;
-  }
-  // Sets the lock of that job.
-  void SetNextLock(JobLock lock) { jobs_.at(with_lock_++).lock = std::move(lock); }
+  void Expect(absl::string_view name, JobLock lock = {});
+  void Add(const MarkerName& name, MarkerHold marker, JobLock lock = {});
 
   [[nodiscard]] bool Has(absl::string_view name) const { return by_name_.contains(name); }
   [[nodiscard]] const std::deque<ScheduledJob>& jobs() const { return jobs_; }
@@ -105,7 +90,6 @@ class JobTable {
   ScheduledJob* Insert(absl::string_view name);
 
   size_t room_;
-  size_t with_lock_ = 0;
   bool is_complete_ = true;
   std::deque<ScheduledJob> jobs_;
   absl::flat_hash_map<absl::string_view, ScheduledJob*> by_name_;  // points into `jobs_`

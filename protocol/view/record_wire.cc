@@ -175,6 +175,8 @@ LockRecord ToRecord(const client::pb::LockRecord& lock, const client::pb::Stamp&
   record.previous = FromWire(lock.previous());
   record.is_delayed = lock.is_delayed();
   record.restore_delay_until = lock.restore_delay_until();
+  record.job.was_lost = lock.job().was_lost();
+  if (lock.job().is_held()) record.job.holder = {lock.job().owner_id(), lock.job().timestamp()};
   return record;
 }
 

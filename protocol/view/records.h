@@ -73,6 +73,16 @@ struct EndRecord {
   HoldEnd reason = HoldEnd::kReleased;
 };
 
+// The state of a scheduled job's own lock.
+struct JobLock {
+  struct Holder {
+    std::string owner_id;
+    int64_t timestamp = 0;
+  };
+  std::optional<Holder> holder{};
+  bool was_lost = false;  // The last holder has not released it.
+};
+
 struct LockRecord {
   std::string lock_id;  // any bytes, not only text
   bool held = false;
@@ -102,6 +112,7 @@ struct LockRecord {
   bool is_delayed = false;
   // GetLock: if not 0, a restore blocks all names until this time, in wall-clock ms.
   int64_t restore_delay_until = 0;
+  JobLock job{};  // ListLocks, for a marker of `once` whose job the caller may read
 };
 
 enum class LockEventKind : uint8_t {

@@ -41,7 +41,7 @@ def allowed(cell: Cell) -> Allowed:
     is_gone = cell.step in ("closes", "exits", "killed")
     previous = {{"max-hold": "max_hold", "revoked": "revoked", "outage": "expired", "closed": "expired"}.get(event, "released")}
     is_prompt = event == "max-hold" or not (is_killed or (is_gone and event == "outage"))
-    jobs = {"lost" if is_killed or event in (*WAITS, "closed") else "done" if event == "ends" else "failed"}
+    jobs = {"missing" if is_killed or event in (*WAITS, "closed") else "done" if event == "ends" else "failed"}
     if event in WAITS:
         previous = {"revoked"}
         is_prompt = is_healthy or cell.step not in ("exits", "killed")
@@ -50,7 +50,7 @@ def allowed(cell: Cell) -> Allowed:
     elif is_killed and event not in LOSSES:
         previous = {"expired"}
     elif event == "outage":  # The marker of the failure needs a session.
-        jobs.add("lost")
+        jobs.add("missing")
     is_kept = event != "max-hold" and (event, cell.connection) != ("outage", "stalled")
     return Allowed(previous, event in LOSSES, is_kept, is_prompt, jobs)
 

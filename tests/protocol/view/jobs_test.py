@@ -7,7 +7,7 @@ import time
 import unittest
 
 from lockctl_runs import HOLD, STEADY, Run
-from nodes import BIN, Cluster, SecureCluster, eventually
+from nodes import BIN, Cluster, SecureCluster, TidyClient, eventually
 
 FLAGS = ("--segment-bytes=1MiB", r'--metric-jobs=report, billing/never, a"\x2c\xff')
 LAST_SUCCESS = 'job_last_success_timestamp_seconds{name="report"}'
@@ -81,6 +81,8 @@ class JobsTest(unittest.TestCase):
         self.assertTrue(eventually(lambda: "free" in cluster.ask("get", "report")))
         self.check_report(cluster, "lost")
         self.assertEqual(listed(cluster), (1, {"report": "lost"}))
+        cluster.ask("lock", "report", "--", "true")
+        self.check_report(cluster, "done")
         run = start("host-c", *STEADY)
         self.check_report(cluster, "running")
         run.close_input().exits(0)
@@ -150,7 +152,29 @@ class JobsTest(unittest.TestCase):
         seen = overview(cluster, cluster.tls("shop"))["listed"]
         self.assertEqual([(job["state"], job["running"]) for job in seen], [("done", None)])
         self.assertEqual(listed(cluster, "report", who="shop"), (0, {"report": "done"}))
-        self.assertIn("only what the policy lets you read", cluster.lockctl("jobs", "report", who="shop").stderr)
+        self.assertEqual(cluster.lockctl("jobs", "report", who="shop").stderr, "")
+        self.assertNotIn("secret-host", cluster.lockctl("jobs", "report", "--json", who="shop").stdout)
+        self.assertEqual(cluster.lockctl("whoami", who="shop").returncode, 0)
+        self.assertNotIn('"denied"', (cluster.folder / "audit0").read_text())
+
+    def test_the_number_of_requests_does_not_grow_with_the_jobs(self):
+        cluster = SecureCluster(self, 1, *FLAGS)
+        client = cluster.client("admin")
+        for number in range(200):
+            client.lock(f"job-{number}/done/1", at_least=3600).release()
+        cluster.set_policy('[[rule]]\nwho = ["shop"]\nmay = ["read"]\nnames = [""]\n[[quota]]\nwho = ["shop"]\nrequests_per_s = 20\n')
+        self.assertEqual(len(listed(cluster, who="shop")[1]), 200)
+        self.assertEqual(cluster.metric(0, "quota_refusals_total"), 0)
+
+    def test_a_crash_with_more_locks_than_the_cluster_remembers_loses_no_other_job(self):
+        cluster = Cluster(self, 1, *FLAGS[1:])
+        cluster.ask("once", "report", "--period=1", "--keep=72h", "--", "true")
+        client = self.enterContext(TidyClient(cluster.endpoints, ttl=600, owner="large"))
+        holds = [client.lock([f"{group}/{number}" for number in range(128)]) for group in range(790)]
+        session, = json.loads(cluster.ask("get", "0/0", "--json"))["holders"]
+        cluster.ask("session", "end", session["session_id"], "--now")
+        self.assertTrue(eventually(lambda: json.loads(cluster.ask("get", "report", "--json"))["previous"] == "unknown"), len(holds))
+        self.check_report(cluster, "done")
 
     def test_bad_names_are_refused(self):
         for names, reason in (("jobs/*", "no wildcards"), ("n" * 129, "at most 128"),

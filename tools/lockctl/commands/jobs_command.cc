@@ -3,7 +3,6 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdint>
-#include <functional>
 #include <iostream>
 #include <optional>
 #include <utility>
@@ -46,7 +45,6 @@ class MarkerReader final : public PageTaker<LockRecord> {
   }
 
   [[nodiscard]] const std::string& prefix() const { return prefix_; }
-  [[nodiscard]] JobTable& table() { return *table_; }
 
   absl::Status Add(std::vector<LockRecord> page) override {
     for (const LockRecord& lock : page) {
@@ -55,7 +53,8 @@ class MarkerReader final : public PageTaker<LockRecord> {
       const std::optional<MarkerName> name = ParseMarkerName(lock.lock_id);
       // A prefix such as NAME/done/ has only a part of the markers of a job.
       if (!name || name->job.size() + 1 < prefix_.size()) continue;
-      table_->Add(*name, {hold.token, hold.timestamp, hold.expiration_time, hold.owner_id});
+      table_->Add(*name, {hold.token, hold.timestamp, hold.expiration_time, hold.owner_id},
+                  lock.job);
     }
     return absl::OkStatus();
   }
@@ -83,27 +82,6 @@ class MarkerReader final : public PageTaker<LockRecord> {
   const std::string prefix_;
   std::optional<JobTable> table_;
 };
-
-JobLock JobLockOf(const LockRecord& lock) {
-  JobLock job{.holder = std::nullopt, .was_lost = lock.previous != HoldEnd::kReleased};
-  if (lock.held && !lock.is_delayed && !FirstHold(lock).is_reserved) {
-    job.holder = {lock.owner_id, lock.timestamp};
-  }
-  return job;
-}
-
-// Reads the locks of the jobs one after the other. A list lacks those that are free.
-void ReadJobLocks(Client& client, const ReadOptions& options, MarkerReader& reader,
-                  const std::function<void(absl::Status)>& done) {
-  const ScheduledJob* const job = reader.table().NextWithoutLock();
-  if (job == nullptr) return done(absl::OkStatus());
-  client.GetLock(job->name, options, [&, done](const absl::StatusOr<LockRecord>& lock) {
-    if (!lock.ok() && !absl::IsPermissionDenied(lock.status())) return done(lock.status());
-    if (!lock.ok()) reader.MarkFiltered();
-    reader.table().SetNextLock(lock.ok() ? JobLockOf(*lock) : JobLock{});
-    ReadJobLocks(client, options, reader, done);
-  });
-}
 
 struct JobList {
   std::vector<const ScheduledJob*> jobs;
@@ -166,11 +144,7 @@ CLI::App& JobsCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 int JobsCommand::Run(const Arguments& arguments) const {
   MarkerReader reader(name);
   const auto status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
-    ReadLockPages(client, reader.prefix(), &reader, arguments.read,
-                  [&, done](const absl::Status& listed) {
-                    if (!listed.ok()) return done(listed);
-                    ReadJobLocks(client, arguments.read, reader, done);
-                  });
+    ReadLockPages(client, reader.prefix(), &reader, arguments.read, std::move(done));
   });
   if (!status.ok()) return Report(arguments, status);
   const JobList list{reader.Sorted(), absl::ToUnixMillis(absl::Now()), within.count()};

@@ -207,7 +207,9 @@ int StatusCommand::Run(const Arguments& arguments) const {
   if (check) {
     cli::HealthCheck checked = cli::CheckHealth(arguments.client, arguments.read);
     Print(arguments, checked.reports);
-    checked.health.problems.clear();  // The status has just listed them.
+    // The status has just listed these.
+    checked.health.problems.clear();
+    checked.health.notices.clear();
     (arguments.json ? std::cerr : std::cout) << cli::Folded(
         ToText(checked.health), cli::ScreenOf(arguments.json ? STDERR_FILENO : STDOUT_FILENO));
     return HealthExitStatus(checked.health);

@@ -33,8 +33,16 @@ LongHold LongHoldOf(const state::Tables& tables, const state::HoldRecord& hold) 
           .waiters = lock.waiter_count};
 }
 
+// Returns the work of JobLockOf and of the table of jobs.
+size_t WorkOfJob(absl::string_view name) {
+  return 2 * kMarkerWork + 2 * name.size() / kHashedBytesPerWork;
+}
+
+}  // namespace
+
 JobLock JobLockOf(const state::Tables& tables, absl::string_view name) {
-  JobLock job{.holder = std::nullopt, .was_lost = tables.LastEndOf(name).end != HoldEnd::kReleased};
+  // After an eviction, every name without a record has an unknown end. That is no sign of a run.
+  JobLock job{.holder = std::nullopt, .was_lost = tables.LastEndOf(name).number != 0};
   const state::LockSlot lock = tables.locks.Find(name);
   if (lock == state::kNoRecord || tables.locks[lock].first_hold == state::kNoRecord) return job;
   const state::HoldRecord* const hold = GrantedHoldAt(tables.locks, tables.locks[lock].first_hold);
@@ -43,8 +51,6 @@ JobLock JobLockOf(const state::Tables& tables, absl::string_view name) {
   }
   return job;
 }
-
-}  // namespace
 
 HoldMonitor::HoldMonitor(std::vector<std::string> prefixes, std::vector<std::string> expected_jobs,
                          raft::Index replayed_through)
@@ -86,10 +92,7 @@ size_t HoldMonitor::Scan(LocalTime now, const state::Tables& tables) {
   const state::LockTable& locks = tables.locks;
   const uint32_t end = locks.hold_slab().end_index();
   size_t work = 0;
-  if (next_jobs_ == nullptr) {
-    StartPass();
-    work = kMarkerWork * expected_jobs_.size() + ReadJobLocks(tables);
-  }
+  if (next_jobs_ == nullptr) work = StartPass(tables);
   for (; work < kHoldsPerStep && next_slot_ < end; ++work) {
     const state::HoldSlot slot(next_slot_);
     next_slot_ = locks.hold_slab().NextLive(next_slot_ + 1, end);
@@ -112,14 +115,19 @@ size_t HoldMonitor::Scan(LocalTime now, const state::Tables& tables) {
   return work;
 }
 
-void HoldMonitor::StartPass() {
+size_t HoldMonitor::StartPass(const state::Tables& tables) {
   next_slot_ = 0;
   next_delayed_locks_ = 0;
   for (Group& group : groups_) {
     for (std::vector<Kept>& kept : group.candidates) kept.clear();
   }
   next_jobs_ = std::make_unique<JobTable>(kJobsKept);
-  for (const std::string& name : expected_jobs_) next_jobs_->Expect(name);
+  size_t work = 0;
+  for (const std::string& name : expected_jobs_) {
+    next_jobs_->Expect(name, JobLockOf(tables, name));
+    work += WorkOfJob(name);
+  }
+  return work;
 }
 
 size_t HoldMonitor::ExamineHeld(absl::string_view name, const state::HoldRecord& hold,
@@ -145,17 +153,9 @@ size_t HoldMonitor::ExamineDelayed(absl::string_view name, const state::HoldReco
   if (!marker || tables.IsLockDelay(hold)) return work;
   const WallTime expires = tables.wall_time + (hold.deadline() - tables.time);
   next_jobs_->Add(*marker,
-                  {hold.token, hold.granted_wall.value(), expires.value(), tables.OwnerOf(hold)});
-  return work + kMarkerWork + ReadJobLocks(tables);
-}
-
-size_t HoldMonitor::ReadJobLocks(const state::Tables& tables) {
-  size_t work = 0;
-  while (const ScheduledJob* const job = next_jobs_->NextWithoutLock()) {
-    work += kMarkerWork + 2 * job->name.size() / kHashedBytesPerWork;
-    next_jobs_->SetNextLock(JobLockOf(tables, job->name));
-  }
-  return work;
+                  {hold.token, hold.granted_wall.value(), expires.value(), tables.OwnerOf(hold)},
+                  JobLockOf(tables, marker->job));
+  return work + WorkOfJob(marker->job);
 }
 
 void HoldMonitor::OnStateReplaced() {

@@ -34,6 +34,8 @@
 
 namespace lockd::node {
 
+[[nodiscard]] JobLock JobLockOf(const state::Tables& tables, absl::string_view name);
+
 class HoldMonitor {
  public:
   static constexpr size_t kHoldsKept = 10;    // for each prefix and kind
@@ -74,13 +76,12 @@ class HoldMonitor {
   };
 
   [[nodiscard]] size_t GroupOf(absl::string_view name) const;
-  void StartPass();
+  // Returns its work.
+  size_t StartPass(const state::Tables& tables);
   // These return their work beyond that for an ordinary hold.
   size_t ExamineHeld(absl::string_view name, const state::HoldRecord& hold, state::HoldSlot slot);
   size_t ExamineDelayed(absl::string_view name, const state::HoldRecord& hold,
                         const state::Tables& tables);
-  // Reads the locks of the jobs that are new in this pass.
-  size_t ReadJobLocks(const state::Tables& tables);
 
   const raft::Index replayed_through_;
   const std::vector<std::string> expected_jobs_;

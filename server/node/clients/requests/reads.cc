@@ -14,7 +14,9 @@
 #include "protocol/limits.h"
 #include "protocol/lock.pb.h"
 #include "protocol/policy_wire.h"
+#include "protocol/view/jobs.h"
 #include "server/node/clients/history/change_history.h"
+#include "server/node/clients/history/hold_monitor.h"
 #include "server/node/clients/requests/folders.h"
 #include "server/node/clients/requests/lock_wire.h"
 #include "server/state/lock_changes.h"
@@ -27,9 +29,11 @@ namespace {
 constexpr size_t kLockBytesMax = kLockNameBytesMax + kOwnerIdBytesMax + 128;
 constexpr size_t kHoldBytesMax = kOwnerIdBytesMax + 128;
 constexpr size_t kRecordBytesMax = kLockBytesMax + kHoldBytesMax;
+constexpr size_t kJobBytesMax = kOwnerIdBytesMax + 32;  // LockRecord.job
 // Pages are gathered in pieces, so that one piece more always fits into the frame.
 constexpr size_t kPiece = 16;
-constexpr size_t kPageBytes = kClientFrameBytesMax - kPiece * kRecordBytesMax - 1024;
+constexpr size_t kPageBytes =
+    kClientFrameBytesMax - kPiece * (kRecordBytesMax + kJobBytesMax) - 1024;
 constexpr size_t kPageCountDefault = 100;
 constexpr size_t kPageCountMax = 1'000;
 // If few records match, a page ends at one of these limits. It is then short or even empty, and the
@@ -40,12 +44,13 @@ constexpr int kSessionPiecesMax = 64;
 constexpr size_t kListWorkPerPage = 32;
 constexpr size_t kListWorkPerRecordBuilt = 20;
 constexpr size_t kListWorkPerPolicySearch = 4;
+constexpr size_t kMarkerBytesPerListWork = 8;
 // Estimates for the TurnBudget.
 constexpr uint64_t kRecordInstructions = 250;
 constexpr uint64_t kQueueingInstructions = 1'500;
 constexpr uint64_t kReplyInstructions = 6'000;
 constexpr uint64_t kReplyByteInstructions = 40;
-static_assert(kPiece * kRecordBytesMax + 1024 < kClientFrameBytesMax);
+static_assert(kPiece * (kRecordBytesMax + kJobBytesMax) + 1024 < kClientFrameBytesMax);
 static_assert(ContendedSearch::kCountMax * kRecordBytesMax + 1024 < kClientFrameBytesMax);
 
 // A page of holds grows by one record at a time, because each has a value.
@@ -71,6 +76,21 @@ size_t WorkPerLock(const Rights& rights, const pb::ListLocksRequest& query) {
   return kListWorkPerPolicySearch *
          std::clamp<size_t>(rights.searches_per_check(), 1,
                             kScannedPerPageMax / kListWorkPerPolicySearch);
+}
+
+// If `record` is a marker, adds the lock of its job. Returns the work, without that of the policy.
+size_t AddJob(const state::Tables& tables, const Rights& rights, pb::LockRecord* record) {
+  const size_t work = record->lock_id().size() / kMarkerBytesPerListWork;
+  const std::optional<MarkerName> marker = ParseMarkerName(record->lock_id());
+  if (!marker || !rights.Allow(Verb::kRead, marker->job)) return work;
+  const JobLock job = JobLockOf(tables, marker->job);
+  if (job.was_lost) record->mutable_job()->set_was_lost(true);
+  if (job.holder) {
+    record->mutable_job()->set_is_held(true);
+    record->mutable_job()->set_owner_id(job.holder->owner_id);
+    record->mutable_job()->set_timestamp(job.holder->timestamp);
+  }
+  return work + kListWorkPerRecordBuilt;
 }
 
 // What is wrong with it; empty: nothing.
@@ -414,15 +434,23 @@ void Reads::AnswerListLocks(const RequestRef& request, const pb::ListLocksReques
   const Rights& rights = connections_.CallerOf(request.connection).rights();
   const size_t work_per_lock = WorkPerLock(rights, query);
   size_t scan_budget = kScannedPerPageMax / work_per_lock;
+  size_t job_work = 0;
   do {
     std::vector<state::LockView> piece;
     cursor =
         context_.database->ListLocks(query.prefix(), cursor, std::min(kPiece, count_max - count),
                                      &piece, work_per_lock == 1 ? nullptr : &rights, &scan_budget);
-    for (const state::LockView& view : piece) FillListedLock(view, reply.add_locks());
+    for (const state::LockView& view : piece) {
+      pb::LockRecord* const record = reply.add_locks();
+      FillListedLock(view, record);
+      if (!view.is_delayed) continue;
+      job_work += AddJob(context_.database->tables(), rights, record) +
+                  kListWorkPerPolicySearch * rights.searches_per_check();
+    }
     count += piece.size();
-  } while (cursor != 0 && count < count_max && scan_budget > 0 &&
+  } while (cursor != 0 && count < count_max && scan_budget > 0 && job_work < kScannedPerPageMax &&
            reply.ByteSizeLong() < kPageBytes);
+  list_work_ += job_work;
   list_work_ += kScannedPerPageMax - scan_budget * work_per_lock + count * kListWorkPerRecordBuilt;
   reply.set_is_filtered(!rights.Allow(Verb::kRead, query.prefix()));
   reply.set_next_cursor(cursor);
