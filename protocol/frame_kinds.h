@@ -97,6 +97,8 @@ inline constexpr std::tuple kPeerFrames{
     OneWay<pb::DigestPoint>{Opcode::kDigestVerdict, "digest-verdict"},
     OneWay<pb::PolicyOverride>{Opcode::kPolicyOverride, "policy-override"},
     OneWay<pb::PeerProbe>{Opcode::kProbe, "probe"},
+    OneWay<pb::PeerHello>{Opcode::kTrunkHello, "trunk-hello"},
+    OneWay<pb::TrunkBatch>{Opcode::kTrunkBatch, "trunk-batch"},
 };
 
 // Both ports: how a connection begins, and why it ends.

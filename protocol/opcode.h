@@ -44,6 +44,7 @@ inline constexpr uint64_t kPeerFeatureOnlyTls = 2;  // it refuses plain connecti
 // Digests, probes, relays at the peer port, and several snapshot chunks in flight. Nodes of 0.8.0
 // use each only with a peer that sends its bit.
 inline constexpr uint64_t kPeerFeaturesOfEveryNode = 1 | 4 | 8 | 16;
+inline constexpr uint64_t kPeerFeatureTrunks = 32;  // it dials and accepts trunks
 
 // A request and its reply have the same opcode; a reply carries kFlagReply. Numbers never change
 // meaning and are never re-used.
@@ -108,6 +109,9 @@ enum class Opcode : uint8_t {
   kDigestVerdict = 139,
   kPolicyOverride = 140,
   kProbe = 141,
+  // Peer port: trunks.
+  kTrunkHello = 142,
+  kTrunkBatch = 143,
 };
 
 // The name for logs and traces, or "unknown".

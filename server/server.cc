@@ -475,6 +475,8 @@ node::NodeOptions Server::MakeNodeOptions(const storage::OpenedStorage& opened,
   options.bootstrap_settings = config_.settings;
   options.version = kVersion;
   options.seed = DrawId();
+  options.output_bytes_max = config_.output_bytes_max;
+  options.peer_features |= kPeerFeatureTrunks;
   if (!config_.certificate.empty() && config_.tls == "required") {
     options.peer_features |= kPeerFeatureOnlyTls;
   }

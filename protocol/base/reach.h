@@ -104,6 +104,10 @@
   MARK(kConnectionClosedWhileOpening, "connection_closed_while_opening")           \
   MARK(kRelayPassedOn, "relay_passed_on")                                          \
   MARK(kRelayMeetsLeaderChange, "relay_meets_leader_change")                       \
+  MARK(kChannelAwaitsTrunk, "channel_awaits_trunk")                                \
+  MARK(kTrunkCarriesBulk, "trunk_carries_bulk")                                    \
+  MARK(kTrunkStalls, "trunk_stalls")                                               \
+  MARK(kTrunkBreaksUnderChannels, "trunk_breaks_under_channels")                   \
   MARK(kRefusedForDiskSpace, "refused_for_disk_space")                             \
   MARK(kHandedOverForDiskSpace, "handed_over_for_disk_space")                      \
   MARK(kHandedOverForSlowDisk, "handed_over_for_slow_disk")                        \

@@ -1,10 +1,12 @@
 #include "server/net/client_connections.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "protocol/lock.pb.h"
+#include "server/net/connection_errors.h"
 #include "server/net/listener.h"
 #include "server/node/clients/connection_rank.h"
 
@@ -89,19 +91,27 @@ void ClientConnections::Refuse(SecuredSocket socket, const pb::Reason& reason) {
   if (connection->Send(bytes)) connection->CloseWhenSent();
 }
 
-bool ClientConnections::HasRoomFor(node::ConnectionRank rank) const {
+size_t ClientConnections::RoomFor(node::ConnectionRank rank) const {
   const size_t undecided =
       provisional_.size() + (handshakes_ == nullptr ? 0 : handshakes_->in_progress());
-  return *open_sockets_ < limits_.ConnectionsFor(rank) + undecided;
+  const size_t limit = limits_.ConnectionsFor(rank) + undecided;
+  return limit - std::min(*open_sockets_, limit);
+}
+
+bool ClientConnections::HasRoomFor(node::ConnectionRank rank) const {
+  return node_->admitted_channels() < RoomFor(rank);
+}
+
+void ClientConnections::ShareRoom() {
+  using enum node::ConnectionRank;
+  node_->SetConnectionRoom({.by_rank = {RoomFor(kNew), RoomFor(kSession), RoomFor(kHolder)},
+                            .connections_max = limits_.connections_max});
 }
 
 void ClientConnections::RefuseAsFull(uint64_t id) {
-  pb::Reason reason;
-  reason.set_code(pb::ERROR_CODE_RESOURCE_EXHAUSTED);
-  reason.set_message(absl::StrCat("this node serves at most ", limits_.connections_max,
-                                  " client connections; try another node, or retry later"));
-  node::ClientOutput output{.connection = ConnectionId(id), .bytes = {}, .close = true};
-  AppendFrame(output.bytes, {.opcode = Opcode::kReason}, reason);
+  const node::ClientOutput output{.connection = ConnectionId(id),
+                                  .bytes = node::FullNodeReason(limits_.connections_max),
+                                  .close = true};
   Carry(output);
   node_->OnClientClosed(output.connection);
   on_input_();
@@ -141,6 +151,13 @@ void ClientConnections::Forget(uint64_t id) {
 
 void ClientConnections::ResumePaused() {
   while (const std::optional<ConnectionId> id = node_->NextClientToResume()) {
+    if (node::IsChannel(*id)) {
+      ShareRoom();
+      if (!TryForConnection([&] { node_->ResumeChannel(*id); })) {
+        node_->OnClientGarbage(*id, absl::InternalError("internal error; see the node's log"));
+      }
+      continue;
+    }
     const auto found = connections_.find(id->value());
     if (found == connections_.end()) continue;
     const std::shared_ptr<FrameConnection> connection = found->second;  // Resume may erase it.

@@ -99,6 +99,10 @@ class ClientConnections final : public FrameConnectionHandler {
   void Admit(SecuredSocket socket);
   [[nodiscard]] node::Credentials CredentialsOf(const SecuredSocket& socket) const;
   void Refuse(SecuredSocket socket, const pb::Reason& reason);
+  // Returns how many more connections of this rank the limit allows, if there are no channels.
+  [[nodiscard]] size_t RoomFor(node::ConnectionRank rank) const;
+  // Tells the node how many channels of trunks fit beside the sockets.
+  void ShareRoom();
   [[nodiscard]] bool HasRoomFor(node::ConnectionRank rank) const;
   void RefuseAsFull(uint64_t id);
   void Displace(uint64_t id);

@@ -301,6 +301,7 @@ void NodeRunner::CarryOut(std::optional<storage::LogWrite>* own_write) {
   }
   for (const node::PeerOutput& output : actions.peers) peers_->Carry(output);
   for (const node::PeerDial& dial : actions.dials) peers_->Dial(dial);
+  for (const node::TrunkDial& dial : actions.trunk_dials) peers_->Dial(dial);
   if (own_write != nullptr && actions.disk.size() == 1 && IsForTheLoop(actions.disk.front()) &&
       executor_->BorrowLog()) {
     *own_write = std::get<storage::LogWrite>(std::move(actions.disk.front()));
@@ -384,7 +385,7 @@ void NodeRunner::RefreshMetrics() {
   metrics.Set("rss_bytes", sys::ResidentBytes());
   metrics.Set("process_cpu_us", ProcessCpuUs());
   metrics.Set("process_written_bytes", ProcessWrittenBytes());
-  metrics.Set("client_connections", clients_->size());
+  metrics.Set("client_connections", clients_->size() + node_->channels());
   metrics.Set("spare_connections", clients_->spares());
   if (identity_ != nullptr) MeasureTls(metrics);
   if (callbacks_.on_measure) callbacks_.on_measure(metrics);
@@ -403,7 +404,7 @@ void NodeRunner::MeasureTls(MetricValues& metrics) {
 
 void NodeRunner::RefreshProblems() {
   Problems& problems = node_->problems();
-  const size_t open = *clients_->open_sockets();
+  const size_t open = *clients_->open_sockets() + node_->admitted_channels();
   const size_t limit = options_.client_limits.connections_max;
   problems.Clear("connection_limit_reached");
   problems.Clear("connection_limit_near");

@@ -27,9 +27,9 @@ bool IsImpostor(const tls::TlsPeer* peer, const FrameView& frame) {
          hello.node_id() != peer->node_id();
 }
 
-std::string Describe(const node::PeerDial& dial, const error_code& error) {
+std::string Describe(const error_code& error) {
   const bool is_tls = error == asio::error::connection_aborted;  // See NodeDialer::Secure.
-  return absl::StrCat(dial.address, ": ", is_tls ? "the TLS handshake failed" : error.message());
+  return is_tls ? "the TLS handshake failed" : error.message();
 }
 
 }  // namespace
@@ -50,17 +50,41 @@ void PeerTransport::Dial(const node::PeerDial& dial) {
   const absl::StatusOr<HostPort> address = ParseHostPort(dial.address);
   if (!address.ok()) return;  // configuration and apply let no such address in
   Route& route = routes_[dial.peer];
-  if (route.dialer) route.dialer->Cancel();
   if (dial.elsewhere) route.avoided = route.connected;
-  route.dialer =
-      std::make_shared<NodeDialer>(io_, names_, std::chrono::milliseconds(limits_.dial_ms_max),
-                                   handshakes_, RulesFor(dial.peer));
-  route.dialer->set_rounds(node::DialRoundsFor(limits_.dial_ms_max));
-  route.dialer->Start(*address, route.avoided,
-                      [this, dial](const error_code& error, SecuredSocket socket) {
-                        if (error) node_->OnPeerDialError(dial.peer, Describe(dial, error));
-                        OnDialled(dial.peer, error, std::move(socket));
-                      });
+  Renew(route.dialer, dial.peer);
+  route.dialer->Start(
+      *address, route.avoided, [this, dial](const error_code& error, SecuredSocket socket) {
+        if (error)
+          node_->OnPeerDialError(dial.peer, absl::StrCat(dial.address, ": ", Describe(error)));
+        OnDialled(dial.peer, error, std::move(socket));
+      });
+}
+
+void PeerTransport::Dial(const node::TrunkDial& dial) {
+  const NodeId peer = dial.peer;
+  const auto on_done = [this, peer](const error_code& error, SecuredSocket socket) {
+    if (error) {
+      node_->OnTrunkDialFailed(peer, Describe(error));
+    } else {
+      const PeerLinkId link(++last_link_);
+      node_->OnTrunkDialed(peer, link);
+      Open(link, std::move(socket));
+    }
+    on_input_();
+  };
+  Renew(trunk_dialers_[peer], peer);
+  if (const std::optional<HostPort> address = RemoteOf(dial.beside)) {
+    trunk_dialers_[peer]->Start(*address, {}, on_done);
+  } else {
+    on_done(asio::error::not_connected, {tcp::socket(*io_)});
+  }
+}
+
+void PeerTransport::Renew(std::shared_ptr<NodeDialer>& dialer, NodeId peer) {
+  if (dialer) dialer->Cancel();
+  dialer = std::make_shared<NodeDialer>(io_, names_, std::chrono::milliseconds(limits_.dial_ms_max),
+                                        handshakes_, RulesFor(peer));
+  dialer->set_rounds(node::DialRoundsFor(limits_.dial_ms_max));
 }
 
 tls::TlsRules PeerTransport::RulesFor(NodeId peer) const {
@@ -105,7 +129,10 @@ void PeerTransport::Admit(SecuredSocket socket) {
     return;
   }
   const PeerLinkId link(++last_link_);
-  node_->OnPeerAccepted(link, is_plain);
+  using enum node::LinkSecurity;
+  node_->OnPeerAccepted(link, handshakes_ == nullptr ? kPlain
+                              : is_plain             ? kLacksCertificate
+                                                     : kTls);
   Open(link, std::move(socket));
   on_input_();
 }
@@ -156,6 +183,7 @@ void PeerTransport::Carry(const node::PeerOutput& output) {
 void PeerTransport::CloseAll() {
   for (auto& [peer, route] : routes_) route.dialer->Cancel();
   routes_.clear();
+  for (auto& [peer, dialer] : trunk_dialers_) dialer->Cancel();
   for (auto& [link, connection] : links_) connection->Close();
   links_.clear();
 }
@@ -173,7 +201,9 @@ std::optional<HostPort> PeerTransport::RemoteOf(PeerLinkId link) const {
 }
 
 void PeerTransport::OnConnectionFrame(FrameConnection& connection, const FrameView& frame) {
-  if (frame.header.opcode == Opcode::kHello && IsImpostor(connection.tls_peer(), frame)) {
+  const Opcode opcode = frame.header.opcode;
+  if ((opcode == Opcode::kHello || opcode == Opcode::kTrunkHello) &&
+      IsImpostor(connection.tls_peer(), frame)) {
     OnConnectionGarbage(connection,
                         absl::PermissionDeniedError(absl::StrCat(
                             "the peer presented the certificate of node ",

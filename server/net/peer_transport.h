@@ -1,4 +1,4 @@
-// PeerTransport: links to and from the other nodes.
+// PeerTransport: links and trunks to and from the other nodes.
 //
 // Dials when the node says so, and reports how it went; accepts the links that the others dial.
 // What a link cannot take is bounded: a peer that does not read has its link reset, and Raft sends
@@ -47,6 +47,7 @@ class PeerTransport final : public FrameConnectionHandler {
   void Secure(Handshakes* handshakes) { handshakes_ = handshakes; }
 
   void Dial(const node::PeerDial& dial);
+  void Dial(const node::TrunkDial& dial);
   void Accept(boost::asio::ip::tcp::socket socket);
   void Carry(const node::PeerOutput& output);
   void CloseAll();
@@ -69,6 +70,8 @@ class PeerTransport final : public FrameConnectionHandler {
   size_t FrameBytesMax(FrameConnection& connection) override;
 
   [[nodiscard]] tls::TlsRules RulesFor(NodeId peer) const;
+  // Cancels the dial that `dialer` makes, if any, and replaces it with a new dialer.
+  void Renew(std::shared_ptr<NodeDialer>& dialer, NodeId peer);
   void OnDialled(NodeId peer, const boost::system::error_code& error, SecuredSocket socket);
   void Admit(SecuredSocket socket);
   // Closes the connection with a reason, which the other node logs.
@@ -86,6 +89,7 @@ class PeerTransport final : public FrameConnectionHandler {
   const std::shared_ptr<Names> names_ = std::make_shared<Names>();
   uint64_t last_link_ = 0;
   std::map<NodeId, Route> routes_;
+  std::map<NodeId, std::shared_ptr<NodeDialer>> trunk_dialers_;
   absl::flat_hash_map<node::PeerLinkId, std::shared_ptr<FrameConnection>> links_;
   std::shared_ptr<size_t> open_sockets_ = std::make_shared<size_t>(0);
 };

@@ -72,5 +72,10 @@ lockd_library(lockd_node
     snapshots/snapshot_sender.cc
     snapshots/snapshot_taker.cc
     snapshots/snapshots.cc
+    trunks/inbound_channels.cc
+    trunks/multiplexer.cc
+    trunks/outbound_channels.cc
+    trunks/trunk_links.cc
+    trunks/trunks.cc
   DEPS lockd_jobs lockd_raft lockd_state lockd_proto lockd_protocol lockd_tls absl::btree absl::flat_hash_map absl::str_format)
 lockd_often_run(lockd_node)

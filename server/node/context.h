@@ -1,4 +1,4 @@
-// NodeContext: what all five parts of a node have in common. That is the options, the inputs and
+// NodeContext: what all parts of a node have in common. That is the options, the inputs and
 // outputs of the current loop iteration, and the replica with its role. State that belongs to one
 // part does not go here, and this header includes none of theirs.
 //

@@ -21,6 +21,7 @@ struct Credentials {
   // `node_id` is zero.
   bool is_node = false;
   NodeId node_id{};
+  bool is_channel = false;     // of a trunk, whose node reports the client's address
   bool is_in_process = false;  // a request from the HTTP port, which uses no client connection
 
   // Takes the two names of a certificate (tls::TlsPeer). Either may be empty.

@@ -28,7 +28,8 @@ class Housekeeping {
   void OnFrame(Opcode opcode) {
     const bool is_usual = opcode == Opcode::kAcquire || opcode == Opcode::kRelease ||
                           opcode == Opcode::kKeepAlive || opcode == Opcode::kPing ||
-                          opcode == Opcode::kAppend || opcode == Opcode::kAppendReply;
+                          opcode == Opcode::kAppend || opcode == Opcode::kAppendReply ||
+                          opcode == Opcode::kTrunkBatch;
     (is_usual ? has_usual_input_ : has_other_input_) = true;
   }
 

@@ -15,10 +15,11 @@
 #include "server/node/replication/replication.h"
 #include "server/node/snapshots/snapshots.h"
 #include "server/node/status.h"
+#include "server/node/trunks/trunks.h"
 
 namespace lockd::node {
 
-// The five parts. Each one knows only those that are declared before it.
+// The six parts. Each one knows only those that are declared before it.
 struct Node::Impl {
   Impl(NodeOptions options, const raft::RecoveredLog& log, LocalTime now,
        std::vector<raft::SnapshotId> kept)
@@ -27,7 +28,8 @@ struct Node::Impl {
         health(context, peers),
         clients(context, peers, health.disk_space(), log),
         snapshots(context, peers, health, clients.links(), clients.gate(), log, std::move(kept)),
-        replication(context, housekeeping, peers, health, clients, snapshots) {}
+        replication(context, housekeeping, peers, health, clients, snapshots),
+        trunks(context, peers, health, clients) {}
 
   void RunPhases();
   [[nodiscard]] LocalTime NextWakeup(Timers timers) const {
@@ -43,8 +45,10 @@ struct Node::Impl {
   Clients clients;
   Snapshots snapshots;
   Replication replication;
+  Trunks trunks;
   StatusRequests status{
-      context, peers, health, clients, snapshots.files(), replication.feature_levels()};
+      context,       peers, health, clients, snapshots.files(), replication.feature_levels(),
+      trunks.links()};
 };
 
 Node::Node(NodeOptions options, raft::RecoveredLog recovered, LocalTime now,
@@ -87,7 +91,9 @@ void Node::Impl::RunPhases() {
   if (is_due && is_member) clients.ScanHolds();
   if (is_due) peers.Housekeep(replication.obstacle());
   if (is_due) clients.CheckSoleVoter();
-  if (is_due) housekeeping.OnDone(NextWakeup(Timers::kHousekeeping));
+  if (is_due) trunks.Housekeep();
+  if (is_due)
+    housekeeping.OnDone(std::min(NextWakeup(Timers::kHousekeeping), trunks.links().NextWakeup()));
 
   // Replies come last: errors can name the new leader, and reads get what budget is left.
   replication.EndTurn();
@@ -110,6 +116,7 @@ void Node::TakeActions(NodeActions* actions) {
           ? context.now
           : std::min(impl_->NextWakeup(Timers::kEveryTurn), impl_->housekeeping.NextWakeup());
   context.outbox.Take(next, actions);
+  impl_->trunks.Carry(actions);
   actions->has_stopped = context.is_stopping;
 }
 
@@ -157,6 +164,26 @@ std::optional<ConnectionId> Node::NextClientToResume() {
   return impl_->clients.intake().NextToResume();
 }
 
+void Node::OnTrunkDialed(NodeId peer, PeerLinkId link) {
+  impl_->trunks.links().OnDialed(peer, link);
+}
+void Node::OnTrunkDialFailed(NodeId peer, std::string error) {
+  impl_->trunks.links().OnDialFailed(peer, std::move(error));
+}
+void Node::ResumeChannel(ConnectionId connection) {
+  impl_->trunks.Resume(connection,
+                       [&](const FrameView& frame) { OnClientFrame(connection, frame); });
+}
+void Node::SetConnectionRoom(const ConnectionRoom& room) {
+  impl_->trunks.inbound().set_room(room);
+}
+size_t Node::admitted_channels() const {
+  return impl_->trunks.inbound().admitted();
+}
+size_t Node::channels() const {
+  return impl_->trunks.inbound().size();
+}
+
 void Node::OnRelayFrame(RelayId relay, const FrameView& frame) {
   impl_->clients.relays().OnFrame(relay, frame);
 }
@@ -170,11 +197,12 @@ const std::vector<state::Member>& Node::peers() const {
 void Node::OnPeerDialed(NodeId peer, PeerLinkId link) {
   impl_->peers.links().OnDialed(peer, link);
 }
-void Node::OnPeerAccepted(PeerLinkId link, bool lacks_certificate) {
-  impl_->peers.links().OnAccepted(link, lacks_certificate);
+void Node::OnPeerAccepted(PeerLinkId link, LinkSecurity security) {
+  impl_->peers.links().OnAccepted(link, security);
 }
 void Node::OnPeerFrame(PeerLinkId link, const FrameView& frame) {
   impl_->housekeeping.OnFrame(frame.header.opcode);
+  if (impl_->trunks.OnFrame(link, frame)) return;
   const bool participated = impl_->peers.formation().participates();
   std::optional<PeerMessage> received = impl_->peers.links().OnFrame(link, frame);
   if (frame.header.opcode == Opcode::kHello) impl_->replication.OnHello(participated);
@@ -191,10 +219,12 @@ void Node::OnPeerPartial(PeerLinkId link) {
   impl_->peers.links().OnPartial(link);
 }
 void Node::OnPeerGarbage(PeerLinkId link, const absl::Status& error) {
+  if (impl_->trunks.OnBroken(link, std::string(error.message()))) return;
   impl_->peers.links().OnGarbage(link, error);
 }
 void Node::OnPeerClosed(PeerLinkId link) {
   impl_->housekeeping.OnOtherInput();
+  if (impl_->trunks.OnBroken(link, "the connection was closed or timed out")) return;
   impl_->peers.links().OnClosed(link);
   impl_->replication.SuspectLeaderIfGone();
 }
@@ -209,7 +239,9 @@ void Node::OnPeerDialError(NodeId peer, std::string error) {
   impl_->health.one_way_links().OnDialError(peer, std::move(error));
 }
 size_t Node::PeerFrameBytesMax(PeerLinkId link) const {
-  return impl_->peers.links().FrameBytesMax(link);
+  const size_t bytes = impl_->peers.links().FrameBytesMax(link);
+  const bool is_trunk = bytes == kHelloFrameBytesMax && impl_->trunks.links().Find(link) != nullptr;
+  return is_trunk ? Multiplexer::kFrameBytesMax : bytes;
 }
 
 std::vector<ProbeTarget> Node::ProbeTargets() const {

@@ -81,6 +81,18 @@ class Node {
   [[nodiscard]] bool AdmitsClientInput(ConnectionId connection);
   [[nodiscard]] std::optional<ConnectionId> NextClientToResume();
 
+  // -- trunks (trunks/trunks.h); a driver that supports them sets kPeerFeatureTrunks --
+  // Each of NodeActions::trunk_dials ends in one of these. The trunk is then a link of the peer port.
+  void OnTrunkDialed(NodeId peer, PeerLinkId link);
+  void OnTrunkDialFailed(NodeId peer, std::string error);
+  // Resumes a connection from NextClientToResume for which IsChannel is true. A channel's input is
+  // delivered only here.
+  void ResumeChannel(ConnectionId connection);
+  // Channels and the driver's client connections share one limit. Call it before ResumeChannel.
+  void SetConnectionRoom(const ConnectionRoom& room);
+  [[nodiscard]] size_t admitted_channels() const;
+  [[nodiscard]] size_t channels() const;
+
   // -- connections to the leader, as NodeActions::relays asks for --
   void OnRelayFrame(RelayId relay, const FrameView& frame);
   // It could not be made, or is broken or closed. Not called for those that the node itself closed.
@@ -96,8 +108,7 @@ class Node {
   void OnPeerUnreachable(NodeId peer);
   // Explains either failure to operators.
   void OnPeerDialError(NodeId peer, std::string error);
-  // `lacks_certificate`: this node has TLS, but the link is plain, as `--tls optional` allows.
-  void OnPeerAccepted(PeerLinkId link, bool lacks_certificate = false);
+  void OnPeerAccepted(PeerLinkId link, LinkSecurity security = LinkSecurity::kPlain);
   void OnPeerFrame(PeerLinkId link, const FrameView& frame);
   // The byte stream was not frames: the link is closed with a reason.
   void OnPeerGarbage(PeerLinkId link, const absl::Status& error);

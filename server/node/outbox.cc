@@ -102,11 +102,12 @@ void Outbox::Take(LocalTime next_wakeup, NodeActions* actions) {
     to.clear();
     to.swap(from);
   };
-  auto& [clients, peers, dials, relays, disk, snapshot_jobs, discards, notes, audit, fatal,
-         has_stopped, wakeup] = *actions;
+  auto& [clients, peers, dials, trunk_dials, relays, disk, snapshot_jobs, discards, notes, audit,
+         fatal, has_stopped, wakeup] = *actions;
   hand_over(actions_.clients, clients);
   hand_over(actions_.peers, peers);
   hand_over(actions_.dials, dials);
+  hand_over(actions_.trunk_dials, trunk_dials);
   hand_over(actions_.relays, relays);
   hand_over(actions_.disk, disk);
   hand_over(actions_.snapshot_jobs, snapshot_jobs);

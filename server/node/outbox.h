@@ -39,9 +39,12 @@ class Outbox {
   // What this turn has for peers so far.
   [[nodiscard]] size_t peer_bytes() const { return peer_bytes_; }
 
-  void DialRelay(RelayId relay, std::string address, PeerLinkId beside, ConnectionRank rank) {
+  void DialTrunk(TrunkDial dial) { actions_.trunk_dials.push_back(dial); }
+  void DialRelay(RelayId relay, std::string address, NodeId leader, PeerLinkId beside,
+                 ConnectionRank rank) {
     actions_.relays.push_back({.relay = relay,
                                .address = std::move(address),
+                               .leader = leader,
                                .beside = beside,
                                .rank = rank,
                                .bytes = {}});

@@ -52,6 +52,7 @@ void StatusRequests::On(const RequestRef& request, const pb::StatusRequest& /*wi
   metrics.Set("snapshots_taken", files_.taken);
   metrics.Set("snapshots_received", files_.received);
   clients_.FillMetrics(&metrics);
+  trunks_.FillMetrics(&metrics);
 
   pb::StatusReply status;
   FillStamp(context_, status.mutable_stamp());

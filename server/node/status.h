@@ -16,6 +16,7 @@
 #include "server/node/peers/peers.h"
 #include "server/node/replication/feature_levels.h"
 #include "server/node/snapshots/snapshot_files.h"
+#include "server/node/trunks/trunk_links.h"
 
 namespace lockd::node {
 
@@ -23,13 +24,15 @@ class StatusRequests {
  public:
   // All must outlive this.
   StatusRequests(const NodeContext& context, const Peers& peers, const Health& health,
-                 Clients& clients, const SnapshotFiles& files, const FeatureLevels& feature_levels)
+                 Clients& clients, const SnapshotFiles& files, const FeatureLevels& feature_levels,
+                 const TrunkLinks& trunks)
       : context_(context),
         peers_(peers),
         health_(health),
         clients_(clients),
         files_(files),
-        feature_levels_(feature_levels) {}
+        feature_levels_(feature_levels),
+        trunks_(trunks) {}
 
   void On(const RequestRef& request, const pb::StatusRequest& wire);
 
@@ -40,6 +43,7 @@ class StatusRequests {
   Clients& clients_;
   const SnapshotFiles& files_;
   const FeatureLevels& feature_levels_;
+  const TrunkLinks& trunks_;
   // The digest of the state after the entry `digest_index_`.
   std::string digest_;
   std::optional<raft::Index> digest_index_;

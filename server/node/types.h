@@ -4,6 +4,7 @@
 #ifndef LOCKD_SERVER_NODE_TYPES_H_
 #define LOCKD_SERVER_NODE_TYPES_H_
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -33,6 +34,18 @@ using PeerLinkId = StrongInt<struct PeerLinkIdTag>;
 // A connection to the leader on which the node passes on what one client asks (clients/relays.h).
 // The node names it.
 using RelayId = StrongInt<struct RelayIdTag>;
+
+// The node itself names the connections that are channels of a trunk (trunks/trunks.h).
+inline constexpr ConnectionId kFirstChannelConnection{uint64_t{1} << 61};
+[[nodiscard]] constexpr bool IsChannel(ConnectionId connection) {
+  return connection.value() >> 61 == 1;
+}
+
+enum class LinkSecurity : uint8_t {
+  kPlain,
+  kLacksCertificate,  // this node has TLS, but the link is plain, as `--tls optional` allows
+  kTls,               // the other end has the certificate of a node of this cluster
+};
 
 // The longest times that a node can be given: wide-area links, and runs of years in a simulator.
 inline constexpr int64_t kHeartbeatMsMax = 60'000;
@@ -138,7 +151,8 @@ struct NodeOptions {
   // Links that other nodes may have dialled. When there are more, the oldest one that has not said
   // a good hello is closed: strangers who connect and say nothing do not keep a member out.
   size_t accepted_links_max = 64;
-  uint32_t requests_in_flight_max = 4'096;  // per connection
+  uint32_t requests_in_flight_max = 4'096;    // per connection
+  size_t output_bytes_max = 4 * 1024 * 1024;  // that wait for a channel's window
   uint64_t sessions_per_connection_max = 65'536;
   size_t batch_bytes_max = kApplyBytesPerTurn;  // commands of one log entry
   // Commands accepted and not yet proposed, and entries proposed and not yet committed. Acquires
@@ -205,9 +219,22 @@ struct PeerOutput {
 };
 // Decides who gets a connection above the node's limit (server/net/client_connections.h).
 enum class ConnectionRank : uint8_t { kNew, kSession, kHolder };
+// How many channels of each rank the limit allows beside the driver's own connections.
+struct ConnectionRoom {
+  std::array<size_t, 3> by_rank{SIZE_MAX, SIZE_MAX, SIZE_MAX};
+  size_t connections_max = 0;  // for the refusal
+
+  [[nodiscard]] size_t For(ConnectionRank rank) const { return by_rank[static_cast<size_t>(rank)]; }
+};
+// A second connection to the peer port at the other end of `beside`.
+struct TrunkDial {
+  NodeId peer;
+  PeerLinkId beside;
+};
 struct RelayOutput {
   RelayId relay;
   std::string address;  // not empty: it is to be dialled; what is sent waits until it is made
+  NodeId leader{};      // whose address that is
   // If not zero, the relay goes to the peer port at the other end of this link, and not to `address`.
   PeerLinkId beside{};
   ConnectionRank rank = ConnectionRank::kNew;  // of the request that causes the dial
@@ -247,6 +274,7 @@ struct NodeActions {
   std::vector<ClientOutput> clients;                // at most one for each connection
   std::vector<PeerOutput> peers;                    // at most one for each link
   std::vector<PeerDial> dials;                      // at most one for each node
+  std::vector<TrunkDial> trunk_dials;               // likewise; only with kPeerFeatureTrunks
   std::vector<RelayOutput> relays;                  // in this order
   std::vector<DiskJob> disk;                        // start in this order
   std::vector<storage::SnapshotJob> snapshot_jobs;  // likewise, among themselves

@@ -79,12 +79,13 @@ NODE_COMMON = tuple(
 )
 # The parts of a node, each with the headers that it offers to the parts after it.
 NODE_PARTS = {
-    "peers": "peers configurations digest_wire formation peer_delays peer_links recent_delays",
+    "peers": "peers configurations dial_policy digest_wire formation peer_delays peer_links recent_delays",
     "health": "health client_addresses disk_space slow_disk",
-    "clients": "clients client_links access/gate requests/group_commit requests/keep_alive_collector"
-    " requests/pending_requests",
+    "clients": "clients client_links connection_rank relays access/gate requests/group_commit"
+    " requests/keep_alive_collector requests/pending_requests",
     "snapshots": "snapshots snapshot_files snapshot_load",
     "replication": "",
+    "trunks": "",
 }
 
 

@@ -219,6 +219,7 @@ bool ClientLinks::Identify(ConnectionId id, const pb::ClientHello& hello, Identi
     credentials.token_sha256 = tls::Sha256(hello.token());
   }
   const NodeId relay{hello.relayed_by()};
+  if (credentials.is_channel) credentials.address = hello.relayed_address();
   if (relay.is_zero() || !credentials.is_node) return true;
   const std::vector<state::Member>& members = peers_.formation().members();
   const bool is_member = std::any_of(members.begin(), members.end(), [relay](const auto& member) {

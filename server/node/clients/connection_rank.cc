@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "absl/strings/str_cat.h"
 #include "protocol/limits.h"
 #include "protocol/lock.pb.h"
 
@@ -41,6 +42,16 @@ ConnectionRank RankOfRequest(const FrameView& frame, const state::LockDatabase& 
   const state::SessionSlot slot = database.sessions().FindByNonce(nonce);
   if (slot == state::kNoRecord) return ConnectionRank::kNew;
   return database.sessions()[slot].holds > 0 ? ConnectionRank::kHolder : ConnectionRank::kSession;
+}
+
+std::string FullNodeReason(size_t connections_max) {
+  pb::Reason reason;
+  reason.set_code(pb::ERROR_CODE_RESOURCE_EXHAUSTED);
+  reason.set_message(absl::StrCat("this node serves at most ", connections_max,
+                                  " client connections; try another node, or retry later"));
+  std::string frame;
+  AppendFrame(frame, {.opcode = Opcode::kReason}, reason);
+  return frame;
 }
 
 }  // namespace lockd::node

@@ -4,6 +4,9 @@
 #ifndef LOCKD_SERVER_NODE_CLIENTS_CONNECTION_RANK_H_
 #define LOCKD_SERVER_NODE_CLIENTS_CONNECTION_RANK_H_
 
+#include <cstddef>
+#include <string>
+
 #include "protocol/frame.h"
 #include "server/node/types.h"
 #include "server/state/lock_database.h"
@@ -23,6 +26,9 @@ namespace lockd::node {
 // follower that lags may rank a request too low, until the client retries.
 [[nodiscard]] ConnectionRank RankOfRequest(const FrameView& frame,
                                            const state::LockDatabase& database);
+
+// Returns the reason frame for a connection that gets no place.
+[[nodiscard]] std::string FullNodeReason(size_t connections_max);
 
 }  // namespace lockd::node
 

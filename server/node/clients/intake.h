@@ -33,6 +33,8 @@ class Intake {
   [[nodiscard]] bool Admits(ConnectionId connection) {
     return (connection == current_ && HasShareLeft()) || StartOrPause(connection);
   }
+  // Pauses a connection that has new input, and is neither paused nor being read.
+  void Pause(ConnectionId connection) { arrivals_.push_back(connection); }
   // Returns the next paused connection and gives it a share. Returns nullopt if none is paused or
   // the budget is spent. The connection may have been closed meanwhile.
   [[nodiscard]] std::optional<ConnectionId> NextToResume();

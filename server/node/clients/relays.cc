@@ -119,7 +119,8 @@ Relays::Place Relays::PlaceOf(ConnectionId client, const pb::LeaderHint& leader,
   hello.set_relayed_address(credentials.address);
   hello.set_relayed_is_encrypted(credentials.is_encrypted);
   hello.set_trace_id(links_.TraceIdOf(client));
-  context_.outbox.DialRelay(id, leader.client_address(), peer_links_.LinkForRelaysTo(leader_),
+  context_.outbox.DialRelay(id, leader.client_address(), leader_,
+                            peer_links_.LinkForRelaysTo(leader_),
                             RankOfRequest(request, *context_.database));
   context_.outbox.SendToRelay(id, {.opcode = Opcode::kHello}, hello.SerializeAsString());
   return relays_.emplace(id, Relay{.client = client, .requests = {}}).first;

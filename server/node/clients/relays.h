@@ -2,10 +2,11 @@
 // asks for that in its hello, with kClientFeatureSimple or kClientFeatureRelay.
 //
 //   client ── this node ── the leader
-//              one connection for each client
+//              one relay for each client
 //
-// A relay dials the leader's peer port, because no other address is sure to work between nodes. It
-// dials the client address only if the leader has no link with this node.
+// A relay is a channel of the trunk to the leader (trunks/trunks.h). If the leader accepts no trunks,
+// the relay has its own connection to the peer port, because no other address is sure to work between
+// nodes. It dials the client address only if the leader has no link with this node.
 //
 // Requests that need the leader, their replies and pushes are forwarded unchanged. If the leader
 // changes or disconnects, pending requests fail with NOT_LEADER, and the client must attach its

@@ -91,8 +91,8 @@ void Health::PublishFindings() {
 
 void Health::LogChanges(const Problems& problems) {
   static constexpr ProblemId kLogged[] = {
-      "member_stalled", "address_unreachable", "failover_slow",    "files_missing",
-      "disk_stalled",   "audit_failing",       "peer_unreachable", "level_too_low"};
+      "member_stalled", "address_unreachable", "failover_slow", "files_missing", "disk_stalled",
+      "audit_failing",  "peer_unreachable",    "level_too_low", "cannot_forward"};
   for (const ProblemId id : kLogged) {
     const std::string& message = problems.Get(id);
     if (is_logged_[id.row()] == !message.empty()) continue;

@@ -44,6 +44,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"no_majority", ProblemEffect::kUnusable},
     {"no_leader", ProblemEffect::kUnusable},
     {"catching_up", ProblemEffect::kUnusable},
+    {"cannot_forward", ProblemEffect::kUnusable},
     {"level_too_low", ProblemEffect::kUnusable},
     {"commits_stalled", ProblemEffect::kUnusable},
     {"certificate_expired", ProblemEffect::kUnusable},

@@ -80,12 +80,21 @@ void PeerLinks::OnDialed(NodeId peer, PeerLinkId id) {
   SayHello(id, links_[id]);  // the link may have moved: others are gone
 }
 
-void PeerLinks::OnAccepted(PeerLinkId id, bool lacks_certificate) {
+void PeerLinks::OnAccepted(PeerLinkId id, LinkSecurity security) {
   links_[id] = Link{};
-  links_[id].lacks_certificate = lacks_certificate;
+  links_[id].security = security;
   const auto accepted = std::count_if(links_.begin(), links_.end(),
                                       [](const auto& entry) { return !entry.second.is_dialed; });
   if (static_cast<size_t>(accepted) > options_.accepted_links_max) CloseOldestStranger();
+}
+
+std::optional<LinkSecurity> PeerLinks::GiveUpNewLink(PeerLinkId id) {
+  const auto place = links_.find(id);
+  if (place == links_.end() || place->second.is_dialed || place->second.is_greeted)
+    return std::nullopt;
+  const LinkSecurity security = place->second.security;
+  Forget(id);
+  return security;
 }
 
 // When all others are members', that is the newest link.
@@ -193,7 +202,8 @@ void PeerLinks::OnHello(PeerLinkId id, Link& link, const FrameView& frame) {
     Refuse(id, pb::ERROR_CODE_IDENTITY, move.flaw);
     return;
   }
-  if (hello.to_node_id() != 0 && !link.lacks_certificate && ShowsOtherCluster(claim)) {
+  if (hello.to_node_id() != 0 && link.security != LinkSecurity::kLacksCertificate &&
+      ShowsOtherCluster(claim)) {
     is_expected_elsewhere_ = true;
   }
   if (formation_.is_forming_alone()) {
@@ -402,6 +412,11 @@ NodeId PeerLinks::FirstWithout(uint64_t feature) const {
 PeerLinkId PeerLinks::LinkForRelaysTo(NodeId peer) const {
   const auto link = LinkTo(peer);
   return link == links_.end() ? PeerLinkId{0} : link->first;
+}
+
+uint64_t PeerLinks::FeaturesOf(NodeId peer) const {
+  const auto link = LinkTo(peer);
+  return link == links_.end() ? 0 : link->second.features;
 }
 
 size_t PeerLinks::FrameBytesMax(PeerLinkId id) const {

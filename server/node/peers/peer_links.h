@@ -60,7 +60,9 @@ class PeerLinks {
         frame_deadlines_(options.peer_frame_timeout_ms) {}
 
   void OnDialed(NodeId peer, PeerLinkId link);
-  void OnAccepted(PeerLinkId link, bool lacks_certificate = false);
+  void OnAccepted(PeerLinkId link, LinkSecurity security = LinkSecurity::kPlain);
+  // Forgets an accepted link that has sent no hello, without closing it. Returns nullopt for any other.
+  [[nodiscard]] std::optional<LinkSecurity> GiveUpNewLink(PeerLinkId id);
   // The message in the frame, if it is one that counts.
   [[nodiscard]] std::optional<PeerMessage> OnFrame(PeerLinkId link, const FrameView& frame);
   void OnGarbage(PeerLinkId link, const absl::Status& error);
@@ -100,6 +102,8 @@ class PeerLinks {
   [[nodiscard]] bool IsLinked(NodeId peer) const { return LinkTo(peer) != links_.end(); }
   // Returns the link that this node has dialled to `peer`, or zero.
   [[nodiscard]] PeerLinkId LinkForRelaysTo(NodeId peer) const;
+  // Returns the feature bits of the hello on that link, or zero.
+  [[nodiscard]] uint64_t FeaturesOf(NodeId peer) const;
   // Returns true if another cluster of this name has dialled this node as one of its members.
   [[nodiscard]] bool is_expected_elsewhere() const { return is_expected_elsewhere_; }
 
@@ -173,7 +177,7 @@ class PeerLinks {
     std::optional<LocalTime> hello_deadline;
     std::optional<std::vector<NodeId>> silent_members{};  // from its last hello
     Feedback feedback{};                                  // likewise
-    bool lacks_certificate = false;
+    LinkSecurity security = LinkSecurity::kPlain;         // of an accepted link
   };
 
   // The frame is of a link that may carry messages.

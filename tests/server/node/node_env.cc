@@ -59,6 +59,7 @@ NodeEnv::Machine& NodeEnv::AddMachine(int id) {
   options.incarnation = Incarnation{++last_incarnation_};
   options.cluster_id_draw = ClusterId{7'000 + static_cast<uint64_t>(id)};
   options.version = "test";
+  options.peer_features |= kPeerFeatureTrunks;
   options.seed = static_cast<uint64_t>(id);
   return machine;
 }
@@ -313,6 +314,8 @@ void NodeEnv::Turn(int id) {
   Machine& machine = machines_.at(id);
   machine.has_news = false;
   ++machine.turns;
+  while (const auto channel = machine.node->NextClientToResume())
+    machine.node->ResumeChannel(*channel);
   machine.node->OnTime(now_, kWallStart + now_.value() / kNanosPerMilli + machine.wall_offset_ms);
   NodeActions actions = machine.node->TakeActions();
   if (after_turn) after_turn(id);
@@ -347,6 +350,7 @@ void NodeEnv::Carry(int id, NodeActions actions) {
       end.closed |= output.close;
       continue;
     }
+    if (end.is_stalled) continue;
     const LocalTime arrival =
         AddMs(now_, machine.distance_ms + machines_.at(end.other).distance_ms);
     deliveries_.emplace(arrival, Delivery{end.other, end.other_link, output.bytes});
@@ -357,6 +361,7 @@ void NodeEnv::Carry(int id, NodeActions actions) {
     }
   }
   for (const PeerDial& dial : actions.dials) Dial(id, dial);
+  for (const TrunkDial& dial : actions.trunk_dials) DialTrunk(id, dial);
   for (DiskJob& job : actions.disk) {
     if (std::holds_alternative<storage::LogWrite>(job)) {
       ++machine.writes_started;

@@ -90,6 +90,14 @@ class NodeEnv {
     for (int i = 0; i < 3; ++i) node(from).OnAddressProbed(options(to).node_id, error);
   }
 
+  // The trunk that `from` has dialled carries nothing any more, and neither end is told.
+  void StallTrunk(int from, int to);
+  void BreakTrunk(int from, int to);
+  bool refuses_trunks = false;
+  LinkSecurity trunk_security = LinkSecurity::kTls;
+  int trunks_dialed = 0;
+  int relays_dialed = 0;  // with connections of their own
+
   // -- disks --
   // Before the first Start: log and snapshots of this node are on `disk`, which must outlive the
   // env. Start then opens it; what it says when it refuses stands in fatal(id), as does what a
@@ -183,6 +191,8 @@ class NodeEnv {
     FrameDecoder to_stranger{kPeerFrameBytesMax};
     std::vector<Received> received;
     bool closed = false;
+    bool is_trunk = false;  // that this end has dialled
+    bool is_stalled = false;
   };
   struct Machine {
     NodeOptions options;
@@ -243,6 +253,7 @@ class NodeEnv {
   void FeedPeer(int id, PeerLinkId link, const std::string& bytes);
 
   // -- relays: node_env_relays.cc --
+  void DialTrunk(int from, const TrunkDial& dial);
   void CarryRelay(int id, const RelayOutput& output);
   void DialRelay(int id, RelayId relay, const std::string& client_address);
   // What the leader answered goes to the node that relays.

@@ -5,6 +5,41 @@
 
 namespace lockd::node {
 
+void NodeEnv::DialTrunk(int from, const TrunkDial& dial) {
+  Machine& machine = machines_.at(from);
+  machine.has_news = true;
+  const auto beside = machine.links.find(dial.beside);
+  if (beside == machine.links.end() || refuses_trunks) {
+    machine.node->OnTrunkDialFailed(dial.peer, "Connection refused");
+    return;
+  }
+  ++trunks_dialed;
+  const int to = beside->second.other;
+  const PeerLinkId near{++last_link_};
+  const PeerLinkId far{++last_link_};
+  machine.links[near] = {.other = to, .other_link = far, .received = {}, .is_trunk = true};
+  machines_.at(to).links[far] = {.other = from, .other_link = near, .received = {}};
+  machines_.at(to).node->OnPeerAccepted(far, trunk_security);
+  machines_.at(to).has_news = true;
+  machine.node->OnTrunkDialed(dial.peer, near);
+}
+
+void NodeEnv::StallTrunk(int from, int to) {
+  for (auto& [link, end] : machines_.at(from).links) {
+    if (!end.is_trunk || end.other != to) continue;
+    end.is_stalled = true;
+    machines_.at(to).links.at(end.other_link).is_stalled = true;
+  }
+}
+
+void NodeEnv::BreakTrunk(int from, int to) {
+  for (const auto& [link, end] : machines_.at(from).links) {
+    if (!end.is_trunk || end.other != to) continue;
+    deliveries_.emplace(now_, Delivery{from, link, ""});
+    deliveries_.emplace(now_, Delivery{to, end.other_link, ""});
+  }
+}
+
 void NodeEnv::CarryRelay(int id, const RelayOutput& output) {
   if (!output.address.empty()) DialRelay(id, output.relay, output.address);
   Machine& machine = machines_.at(id);
@@ -20,6 +55,7 @@ void NodeEnv::CarryRelay(int id, const RelayOutput& output) {
 
 void NodeEnv::DialRelay(int id, RelayId relay, const std::string& client_address) {
   Machine& machine = machines_.at(id);
+  ++relays_dialed;
   for (const auto& [to, other] : machines_) {
     if (other.options.client_address != client_address || !IsUp(to)) continue;
     if (cut_.contains({std::min(id, to), std::max(id, to)})) continue;
