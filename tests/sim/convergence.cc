@@ -195,6 +195,21 @@ void Convergence::Demand() {
   run_.await(run_.scheduler.now() + kCatchUpTime + kSnapshotTime, "equality of all replicas",
              [this] { return MembersAreSettled() && AllReplicasAlike(); });
   run_.log.reference().CheckInvariants();
+  DemandNoChannels();
+}
+
+// All clients have left by now, and strangers and floods leave within seconds.
+void Convergence::DemandNoChannels() {
+  // A corrupted length field can hide a trunk's last frames until the trunk is used again.
+  if (run_.swarm.has(Fault::kBytesCorrupted)) {
+    for (const auto& from : run_.nodes) {
+      for (const auto& to : run_.nodes) run_.network.BreakTrunk(from->host(), to->host());
+    }
+  }
+  run_.Await(kCatchUpTime, "the end of all channels", [this] {
+    return std::ranges::none_of(
+        run_.nodes, [](const auto& node) { return node->is_up() && node->node().channels() > 0; });
+  });
 }
 
 }  // namespace lockd::sim

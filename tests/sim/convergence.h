@@ -69,6 +69,7 @@ class Convergence {
   // Returns true if every healed member has committed up to `commit`.
   [[nodiscard]] bool CoreHas(raft::Index commit) const;
   [[nodiscard]] bool AllReplicasAlike() const;
+  void DemandNoChannels();
 
   const Run run_;
   std::set<HostId> core_;

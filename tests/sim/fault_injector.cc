@@ -52,7 +52,7 @@ void FaultInjector::Inject(Fault fault) {
        {&FaultInjector::InjectNetwork, &FaultInjector::InjectPartition,
         &FaultInjector::InjectProcess, &FaultInjector::InjectMembers, &FaultInjector::InjectBackups,
         &FaultInjector::InjectDisk, &FaultInjector::InjectLog, &FaultInjector::InjectClient,
-        &FaultInjector::InjectRevocation}) {
+        &FaultInjector::InjectRevocation, &FaultInjector::InjectTrunk}) {
     const Effect effect = (this->*inject)(fault);
     if (effect == Effect::kStruck) world_.faults->Happened(fault);
     if (effect != Effect::kOther) return;
@@ -114,6 +114,19 @@ FaultInjector::Effect FaultInjector::InjectNetwork(Fault fault) {
     default:
       return Effect::kOther;
   }
+}
+
+FaultInjector::Effect FaultInjector::InjectTrunk(Fault fault) {
+  if (fault != Fault::kTrunkBroken && fault != Fault::kTrunkStalled) return Effect::kOther;
+  const HostId from = AnyNode().host();
+  HostId to = AnyNode().host();
+  // Only the trunks to a leader have channels.
+  for (const auto& node : *world_.nodes) {
+    if (Leads(*node) && random_.Chance(3, 4)) to = node->host();
+  }
+  if (fault == Fault::kTrunkBroken) return StruckIf(world_.network->BreakTrunk(from, to));
+  const Time until = world_.scheduler->now() + Pick(100 * kMillis, 20 * kSeconds);
+  return StruckIf(world_.network->StallTrunk(from, to, until));
 }
 
 void FaultInjector::Block(Paths* paths, HostId from, HostId to) {
@@ -576,6 +589,14 @@ FaultInjector::Effect FaultInjector::InjectClient(Fault fault) {
     case Fault::kClientReadsSlowly: {
       const Time until = world_.scheduler->now() + Pick(100 * kMillis, 4 * kSeconds);
       for (auto& node : *world_.nodes) network.Clog(node->host(), client.host(), until);
+      return Effect::kStruck;
+    }
+    case Fault::kClientsFlood: {
+      const HostId node = AnyNode().host();
+      for (uint64_t left = random_.Between(1, 5); left > 0; --left) {
+        const uint64_t requests = random_.Between(1, SimFlooder::kRequestsMax);
+        world_.flooder->Flood(node, requests, /*replies=*/random_.Between(1, 2 * requests));
+      }
       return Effect::kStruck;
     }
     case Fault::kHostileBytes:

@@ -21,6 +21,7 @@
 #include "tests/sim/fault_book.h"
 #include "tests/sim/scheduler.h"
 #include "tests/sim/sim_client.h"
+#include "tests/sim/sim_flooder.h"
 #include "tests/sim/sim_network.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/sim_simple_client.h"
@@ -38,6 +39,7 @@ class FaultInjector {
     std::vector<std::unique_ptr<SimClient>>* clients;
     std::vector<std::unique_ptr<SimSimpleClient>>* simple_clients;
     Stranger* stranger;
+    SimFlooder* flooder;
     // The members as the committed log has them.
     std::function<const std::vector<state::Member>&()> members;
     // Begins to save a backup; it counts when it is there.
@@ -67,6 +69,7 @@ class FaultInjector {
   void Repeat(Fault fault);
   void Inject(Fault fault);
   Effect InjectNetwork(Fault fault);
+  Effect InjectTrunk(Fault fault);
   Effect InjectPartition(Fault fault);
   Effect InjectProcess(Fault fault);
   Effect InjectMembers(Fault fault);

@@ -20,6 +20,8 @@ Swarm GoneCallers::SwarmOf(uint64_t seed) {
   swarm.clients = 3;
   swarm.balanced_clients = 1;
   swarm.http_callers = 10;
+  // A trunk keeps the order of all its relays, so some seeds give each its own connection.
+  swarm.has_trunks = seed % 3 != 0;
   swarm.locks = 2;
   swarm.caches_and_elects = seed % 2 == 0;
   swarm.think_mean = kSeconds;
@@ -28,9 +30,10 @@ Swarm GoneCallers::SwarmOf(uint64_t seed) {
   swarm.ttl_ms = 20'000;
   swarm.snapshot_log_bytes = 32 * 1024;
   // None of these has an effect after the nodes and the paths are healed.
-  for (const Fault fault : {Fault::kConnectionReset, Fault::kPartitionNode, Fault::kPartitionOneWay,
-                            Fault::kLeaderCrash, Fault::kOrderlyRestart, Fault::kLeadershipTransfer,
-                            Fault::kNodePause, Fault::kClientMoved}) {
+  for (const Fault fault :
+       {Fault::kConnectionReset, Fault::kPartitionNode, Fault::kPartitionOneWay,
+        Fault::kLeaderCrash, Fault::kOrderlyRestart, Fault::kLeadershipTransfer, Fault::kNodePause,
+        Fault::kClientMoved, Fault::kTrunkBroken, Fault::kTrunkStalled}) {
     swarm.DrawRate(&random, fault, random.Chance(1, 3));
   }
   return swarm;
@@ -49,7 +52,7 @@ void GoneCallers::Demand() {
 void GoneCallers::Disturb() {
   run_.trace("gone callers: faults");
   run_.faults.set_on(true);
-  // Only relays have streams between two nodes.
+  // Only relays and trunks are streams between two nodes.
   run_.network.stream_delay = [this](HostId from, HostId to) -> Time {
     if (std::max(from, to).value() > run_.nodes.size() || !run_.random.Chance(1, 10)) return 0;
     const Time delay = static_cast<Time>(run_.random.Between(500, 8'000)) * kMillis;
@@ -73,6 +76,7 @@ void GoneCallers::Recover() {
   run_.trace("gone callers: healed");
   run_.faults.set_on(false);
   run_.network.UnblockAll();
+  run_.network.EndTrunkStalls();
   for (const auto& node : run_.nodes) node->Heal();
   const Time deadline = run_.scheduler.now() + 120 * kSeconds;
   // A late copy may get its lock only after some seconds in the queue.

@@ -3,7 +3,7 @@
 // The seeds from kFirstSeed on have HTTP callers, and TTLs that are longer than the allowed time.
 // That time counts only while the cluster is healthy, so each round has four steps:
 //
-//   1. Random faults occur, relays deliver late, and the nodes may lose each other.
+//   1. Random faults occur, trunks and relays deliver late, and the nodes may lose each other.
 //   2. The cluster is healthy, and must free the holds that no caller knows of.
 //   3. Two clients stay away for a while, and return. Then all reconnect at once, and the leadership
 //      moves, which may make no living waiter absent.

@@ -128,7 +128,7 @@ LinkId SimNetwork::Dial(HostId from, HostId to, bool is_peer_port, Time patience
       scheduler_->After(patience, [this, id] { FailDial(id, false); });
     } else if (!IsUp(target) || !found->second.sides[1].hears) {
       scheduler_->After(DelayTo(found->second, 0), [this, id] { FailDial(id, true); });
-    } else if (found->second.is_peer && faults_->Strikes(Fault::kAcceptUnanswered)) {
+    } else if (found->second.is_peer_or_trunk() && faults_->Strikes(Fault::kAcceptUnanswered)) {
       found->second.is_dead = found->second.is_mute = true;
       found->second.sides[1].hears = false;
       Establish(id);
@@ -143,6 +143,20 @@ LinkId SimNetwork::DialRelay(HostId from, HostId to) {
   const LinkId id = Dial(from, to, /*is_peer_port=*/false, /*patience=*/3 * kSeconds);
   links_.at(id).uses_client_port = false;
   return id;
+}
+
+LinkId SimNetwork::DialTrunk(HostId from, HostId to, Time patience, int rounds) {
+  const LinkId id = Dial(from, to, /*is_peer_port=*/true, patience, rounds);
+  Link& link = links_.at(id);
+  link.is_peer = false;
+  link.is_trunk = true;
+  return id;
+}
+
+std::optional<HostId> SimNetwork::OtherEnd(LinkId id, HostId host) const {
+  const auto found = links_.find(id);
+  if (found == links_.end()) return std::nullopt;
+  return found->second.sides[found->second.sides[0].host == host ? 1 : 0].host;
 }
 
 void SimNetwork::Probe(HostId from, HostId to, Time timeout,
@@ -164,8 +178,8 @@ bool SimNetwork::IsFiltered(HostId dialer, HostId target) const {
 void SimNetwork::Establish(LinkId id) {
   Link& link = links_.at(id);
   link.is_established = true;
-  if (on_stream && !link.is_peer) on_stream(link.sides[0].host, link.sides[1].host);
-  if (link.sides[1].hears) HostAt(link.sides[1].host)->OnAccepted(id, link.is_peer);
+  if (on_stream && !link.is_peer) on_stream(link.sides[0].host, link.sides[1].host, link.is_trunk);
+  if (link.sides[1].hears) HostAt(link.sides[1].host)->OnAccepted(id, link.is_peer_or_trunk());
   scheduler_->After(DelayTo(link, 0), [this, id] {
     const auto found = links_.find(id);
     if (found == links_.end() || !found->second.sides[0].hears) return;
@@ -351,7 +365,7 @@ void SimNetwork::SendAgain(LinkId id, int to, Time pause) {
 }
 
 Time SimNetwork::SilenceOf(const Link& link, int side) const {
-  return link.is_peer ? peer_silence_[link.sides[side].host.value() - 1] : kSilence;
+  return link.is_peer_or_trunk() ? peer_silence_[link.sides[side].host.value() - 1] : kSilence;
 }
 
 // Whoever is at the other end hears of it when something can reach him.
@@ -406,7 +420,7 @@ void SimNetwork::TellClosed(LinkId id, int side) {
   Side& listener = found->second.sides[side];
   if (!listener.hears) return;
   const HostId other = found->second.sides[1 - side].host;
-  if (IsBlocked(other, listener.host)) {
+  if (IsBlocked(other, listener.host) || found->second.hides_close) {
     // Nobody tells a host behind a partition that its connection is gone, until the partition ends.
     scheduler_->After(kStillBlocked, [this, id, side] { TellClosed(id, side); });
     return;
@@ -456,6 +470,40 @@ bool SimNetwork::HalfOpenOne(Random* random, Time until) {
     if (links_.contains(id)) Break(id);
   });
   return true;
+}
+
+std::optional<LinkId> SimNetwork::TrunkOf(HostId from, HostId to) const {
+  for (const LinkId id : EstablishedOf(from)) {
+    const Link& link = links_.at(id);
+    if (link.is_trunk && link.sides[0].host == from && link.sides[1].host == to) return id;
+  }
+  return std::nullopt;
+}
+
+bool SimNetwork::BreakTrunk(HostId from, HostId to) {
+  const std::optional<LinkId> id = TrunkOf(from, to);
+  if (id.has_value()) Break(*id);
+  return id.has_value();
+}
+
+bool SimNetwork::StallTrunk(HostId from, HostId to, Time until) {
+  const std::optional<LinkId> id = TrunkOf(from, to);
+  if (!id.has_value()) return false;
+  Link& link = links_.at(*id);
+  link.is_dead = link.hides_close = true;
+  scheduler_->At(until, [this, id = *id] {
+    const auto found = links_.find(id);
+    if (found != links_.end() && std::exchange(found->second.hides_close, false)) Break(id);
+  });
+  return true;
+}
+
+void SimNetwork::EndTrunkStalls() {
+  std::vector<LinkId> stalled;
+  for (auto& [id, link] : links_) {
+    if (std::exchange(link.hides_close, false)) stalled.push_back(id);
+  }
+  for (const LinkId id : stalled) Break(id);
 }
 
 // ---- Paths
@@ -515,6 +563,7 @@ void SimNetwork::SetBandwidth(HostId from, HostId to, uint64_t bytes_per_second)
 
 void SimNetwork::Heal() {
   UnblockAll();
+  EndTrunkStalls();
   firewalled_.clear();
   std::vector<LinkId> broken;
   for (auto& [id, link] : links_) {

@@ -3,7 +3,7 @@
 // A connection is dialled, established, carries bytes both ways, and breaks. Two kinds:
 //
 //   stream  (clients)  bytes arrive in order or the connection breaks, as TCP does. Across a
-//                      partition they wait.
+//                      partition they wait. Relays and trunks between nodes are streams too.
 //   frames  (peers)    each frame on its own may be lost, duplicated, delayed, overtaken and come
 //                      again later, which is more than TCP does to a connection: Raft must bear
 //                      it. Only the hellos keep their place, and outlast a partition, so that a
@@ -79,6 +79,10 @@ class SimNetwork {
   LinkId Dial(HostId from, HostId to, bool is_peer_port, Time patience = kSeconds, int rounds = 1);
   // Dials a stream that goes to the peer port, and that the other host takes for a client's.
   LinkId DialRelay(HostId from, HostId to);
+  // Dials a stream that both hosts take for a peer link, with the timeouts of one.
+  LinkId DialTrunk(HostId from, HostId to, Time patience, int rounds);
+  // Returns the host at the other end of the link, or nullopt if both ends have closed it.
+  [[nodiscard]] std::optional<HostId> OtherEnd(LinkId link, HostId host) const;
   // Tests a client port without a connection. `on_done` receives an error, or an empty string.
   void Probe(HostId from, HostId to, Time timeout, std::function<void(const char*)> on_done);
   void Send(LinkId link, HostId from, std::string bytes);
@@ -91,7 +95,7 @@ class SimNetwork {
   std::function<void(HostId from, HostId to, absl::string_view frame)> on_peer_frame;
 
   // Hears of every stream that is established.
-  std::function<void(HostId from, HostId to)> on_stream;
+  std::function<void(HostId from, HostId to, bool is_trunk)> on_stream;
 
   // Returns an extra delay for bytes that are sent on a stream. Other connections overtake them.
   std::function<Time(HostId from, HostId to)> stream_delay;
@@ -132,6 +136,12 @@ class SimNetwork {
   // One established connection carries nothing from now on; after `until` both sides hear that it
   // is gone. False: there is none.
   bool HalfOpenOne(Random* random, Time until);
+  // These two affect the trunk that `from` has dialled, and return false if there is none.
+  bool BreakTrunk(HostId from, HostId to);
+  // As in a proxy that hangs, the trunk carries neither bytes nor its close, and no kernel times out.
+  // It breaks at `until`, or at EndTrunkStalls or Heal.
+  bool StallTrunk(HostId from, HostId to, Time until);
+  void EndTrunkStalls();
   // The machine is gone, and its connections carry nothing any more. Nobody is told; the others
   // find out by the silence.
   void Vanish(HostId host);
@@ -158,11 +168,15 @@ class SimNetwork {
   struct Link {
     Side sides[2];  // 0 dialled, 1 accepted
     bool is_peer = false;
+    bool is_trunk = false;
     bool uses_client_port = false;
     bool is_established = false;
     bool is_dead = false;       // half open
     bool is_mute = false;       // the same, and no healing of the network mends or ends it
     bool is_forgotten = false;  // see ForgetFramesOf
+    bool hides_close = false;   // see StallTrunk
+
+    [[nodiscard]] bool is_peer_or_trunk() const { return is_peer || is_trunk; }
   };
 
   [[nodiscard]] Path& PathOf(HostId from, HostId to) {
@@ -196,6 +210,7 @@ class SimNetwork {
   void TellClosed(LinkId id, int side);
   // Zero: of any host.
   std::vector<LinkId> EstablishedOf(HostId host) const;
+  [[nodiscard]] std::optional<LinkId> TrunkOf(HostId from, HostId to) const;
 
   Scheduler* const scheduler_;
   Random random_;

@@ -176,6 +176,10 @@ void SimNode::MakeNode(storage::OpenedStorage opened) {
   node_options.snapshot_piece_bytes_max = options_.swarm.snapshot_piece_bytes;
   node_options.feature_level_min = std::min(state::kFeatureLevelMin, options_.version);
   node_options.feature_level_max = next_version_;
+  if (next_version_ == kThisVersion && options_.swarm.has_trunks) {
+    node_options.peer_features |= kPeerFeatureTrunks;
+  }
+  node_options.output_bytes_max = options_.swarm.output_bytes_max;
   // What comes again is of the same two programs.
   if (next_version_ != version_) network_->ForgetFramesOf(options_.host);
   version_ = next_version_;
@@ -330,6 +334,8 @@ void SimNode::ScheduleTurn() {
 
 void SimNode::RunTurn() {
   is_turn_scheduled_ = false;
+  // Only channels are ever paused, because this driver does not ask before it delivers input.
+  while (const auto channel = node_->NextClientToResume()) node_->ResumeChannel(*channel);
   node_->OnTime(clock_.Now(), WallTime(scheduler_->now() / kMillis + wall_offset_ms_));
   TakeActions();
 }
@@ -376,6 +382,7 @@ void SimNode::CarryOut(node::NodeActions actions) {
     if (output.close) Drop(link);
   }
   for (const node::PeerDial& dial : actions.dials) Dial(dial);
+  for (const node::TrunkDial& dial : actions.trunk_dials) DialTrunk(dial);
   if (node_->snapshots_received() != snapshots_received_) {
     snapshots_received_ = node_->snapshots_received();
     if (!is_wiped_) options_.on_restored(options_.node_id, node_->raft().log().base());

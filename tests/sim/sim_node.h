@@ -206,8 +206,9 @@ class SimNode : public Host {
 
   struct Connection {
     bool is_peer = false;
-    NodeId dialled_peer;  // zero: not known
-    node::RelayId relay;  // zero: none
+    bool is_trunk = false;  // that this node has dialled
+    NodeId dialled_peer;    // zero: not known
+    node::RelayId relay;    // zero: none
     bool is_dialling = false;
     std::string unsent;  // of a relay that is not connected yet
     FrameDecoder decoder{kHelloFrameBytesMax};
@@ -238,6 +239,9 @@ class SimNode : public Host {
   void CarryOut(node::NodeActions actions);
   void ArmTimer(LocalTime wakeup);
   void Dial(const node::PeerDial& dial);
+  void DialTrunk(const node::TrunkDial& dial);
+  // Ends the pending dial of this kind to `peer`, if there is one.
+  void CancelDial(NodeId peer, bool is_trunk);
   // Tests the peers' client addresses from now on, as server/net/address_probes.h does.
   void ProbeAddresses();
   void CarryRelay(node::RelayOutput output);

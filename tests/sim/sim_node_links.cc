@@ -9,15 +9,18 @@
 
 namespace lockd::sim {
 
-void SimNode::Dial(const node::PeerDial& dial) {
-  const node::LinkTimeouts timeouts = node::LinkTimeoutsFor(options_.swarm.election_ms_max);
-  // A new dial replaces an older one that is still pending.
+void SimNode::CancelDial(NodeId peer, bool is_trunk) {
   const auto unanswered =
-      std::find_if(connections_.begin(), connections_.end(), [&dial](const auto& entry) {
+      std::find_if(connections_.begin(), connections_.end(), [&](const auto& entry) {
         return entry.second.is_peer && entry.second.is_dialling &&
-               entry.second.dialled_peer == dial.peer;
+               entry.second.dialled_peer == peer && entry.second.is_trunk == is_trunk;
       });
   if (unanswered != connections_.end()) Drop(unanswered->first);
+}
+
+void SimNode::Dial(const node::PeerDial& dial) {
+  const node::LinkTimeouts timeouts = node::LinkTimeoutsFor(options_.swarm.election_ms_max);
+  CancelDial(dial.peer, /*is_trunk=*/false);
   const LinkId link =
       network_->Dial(options_.host, HostOf(dial.address), true, timeouts.dial_ms * kMillis,
                      node::DialRoundsFor(timeouts.dial_ms));
@@ -25,6 +28,22 @@ void SimNode::Dial(const node::PeerDial& dial) {
   connection.is_peer = true;
   connection.dialled_peer = dial.peer;
   connection.is_dialling = true;
+}
+
+void SimNode::DialTrunk(const node::TrunkDial& dial) {
+  CancelDial(dial.peer, /*is_trunk=*/true);
+  const LinkId beside(dial.beside.value());
+  const std::optional<HostId> peer = network_->OtherEnd(beside, options_.host);
+  if (!connections_.contains(beside) || !peer.has_value()) {
+    node_->OnTrunkDialFailed(dial.peer, "the link is closed");
+    ScheduleTurn();
+    return;
+  }
+  const int64_t dial_ms = node::LinkTimeoutsFor(options_.swarm.election_ms_max).dial_ms;
+  Connection& connection = connections_[network_->DialTrunk(options_.host, *peer, dial_ms * kMillis,
+                                                            node::DialRoundsFor(dial_ms))];
+  connection.is_peer = connection.is_trunk = connection.is_dialling = true;
+  connection.dialled_peer = dial.peer;
 }
 
 void SimNode::ProbeAddresses() {
@@ -81,7 +100,11 @@ void SimNode::OnDialed(LinkId link) {
       network_->Send(link, options_.host, std::exchange(found->second.unsent, {}));
       return;
     }
-    node_->OnPeerDialed(found->second.dialled_peer, node::PeerLinkId(link.value()));
+    if (found->second.is_trunk) {
+      node_->OnTrunkDialed(found->second.dialled_peer, node::PeerLinkId(link.value()));
+    } else {
+      node_->OnPeerDialed(found->second.dialled_peer, node::PeerLinkId(link.value()));
+    }
     ScheduleTurn();
   });
 }
@@ -93,7 +116,9 @@ void SimNode::OnDialFailed(LinkId link, bool refused) {
     if (!found->second.relay.is_zero()) {
       LoseRelay(link);
     } else {
-      if (refused) {
+      if (found->second.is_trunk) {
+        node_->OnTrunkDialFailed(found->second.dialled_peer, refused ? "refused" : "timed out");
+      } else if (refused) {
         node_->OnPeerRefused(found->second.dialled_peer);
       } else {
         node_->OnPeerUnreachable(found->second.dialled_peer);

@@ -89,6 +89,20 @@ TEST(Simulation, SimpleClientsAreServedByNodesThatDoNotLead) {
   EXPECT_GT(report.marks[static_cast<size_t>(Reach::kRelayPassedOn)], 100u);
 }
 
+TEST(Simulation, SlowTrunksCarryFloodsAndFail) {
+  SimReport sum;
+  for (uint64_t seed = 1, runs = 0; runs < 3; ++seed) {
+    const Swarm swarm = Swarm::Of(seed);
+    if (!swarm.has(Fault::kClientsFlood) || !swarm.has(Fault::kTrunkStalled)) continue;
+    sum.Add(RunSeed(seed));
+    ++runs;
+  }
+  for (const Reach mark : {Reach::kChannelAwaitsTrunk, Reach::kTrunkCarriesBulk,
+                           Reach::kTrunkStalls, Reach::kTrunkBreaksUnderChannels}) {
+    EXPECT_GT(sum.marks[static_cast<size_t>(mark)], 0u) << static_cast<int>(mark);
+  }
+}
+
 TEST(Simulation, AWatcherGetsEvents) {
   uint64_t seed = 1;
   while (!Swarm::Of(seed).caches_and_elects) ++seed;

@@ -23,6 +23,7 @@
 #include "tests/sim/restorer.h"
 #include "tests/sim/sim_balancer.h"
 #include "tests/sim/sim_client.h"
+#include "tests/sim/sim_flooder.h"
 #include "tests/sim/sim_network.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/sim_reader.h"
@@ -105,6 +106,7 @@ class Simulation {
   std::unique_ptr<SimReader> reader_;
   std::unique_ptr<SimWatcher> watcher_;  // null: this run has none
   std::optional<SimBalancer> balancer_;
+  std::optional<SimFlooder> flooder_;
   std::unique_ptr<Restorer> restorer_;
   std::unique_ptr<FaultInjector> injector_;
   ClientChecks client_checks_;
@@ -181,10 +183,12 @@ Simulation::Simulation(const SimOptions& options)
   for (const auto& client : simple_clients_) all_clients_.push_back(client.get());
   if (swarm_.caches_and_elects) BuildWatcher();
   balancer_.emplace(&network_, BalancerHost(), nodes_.size());
+  flooder_.emplace(&scheduler_, &network_, HostId(BalancerHost().value() + 1));
   BuildHttpCallers();
   injector_ = std::make_unique<FaultInjector>(
       FaultInjector::World{
           &scheduler_, &network_, &faults_, &nodes_, &clients_, &simple_clients_, stranger_.get(),
+          &*flooder_,
           [this]() -> const std::vector<state::Member>& { return log().reference().members(); },
           [this] { restorer_->SaveBackup(); }, [this] { restorer_->AskForLoss(); }},
       swarm_, random_.Next(), Tracer());
@@ -311,7 +315,7 @@ void Simulation::BuildHttpCallers() {
   }
 }
 
-// The last host.
+// Only the flooder comes after it.
 HostId Simulation::BalancerHost() const {
   return HostId(nodes_.size() + swarm_.clients + swarm_.simple_clients + 4 +
                 (swarm_.caches_and_elects ? 1 : 0));
@@ -347,7 +351,7 @@ SimReport Simulation::Run() {
   } else if (options_.seed < SingleFaults::kFirstSeed) {
     lasting_fault_.emplace(Parts(), options_.seed).Demand();
   } else if (options_.seed < GoneCallers::kFirstSeed) {
-    SingleFaults(Parts(), options_.seed).Demand();
+    SingleFaults(Parts(), *flooder_, options_.seed).Demand();
   } else if (options_.seed < GrownCluster::kFirstSeed) {
     GoneCallers(Parts(), http_callers_, *stranger_, callers_).Demand();
   } else {

@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "protocol/base/check.h"
+#include "tests/sim/bounds.h"
 
 namespace lockd::sim {
 namespace {
@@ -20,6 +21,8 @@ constexpr std::array kSingleFaultNames = {
 // Longer than the TTL, so a client cannot wait for the node to return.
 constexpr Time kNodeOutage = 12 * kSeconds;
 constexpr Time kClusterOutage = 3 * kSeconds;
+// A follower must give up a stalled trunk within this time, even if it is distant.
+constexpr Time kStallTime = 3 * kSeconds;
 constexpr Time kFarLatency = 25 * kMillis;
 constexpr Time kSlowLatency = 150 * kMillis;
 constexpr Time kSettlingTime = 25 * kSeconds;
@@ -51,8 +54,9 @@ Swarm SingleFaults::SwarmOf(uint64_t seed) {
   return swarm;
 }
 
-SingleFaults::SingleFaults(Convergence::Run run, uint64_t seed)
+SingleFaults::SingleFaults(Convergence::Run run, SimFlooder& flooder, uint64_t seed)
     : run_(std::move(run)),
+      flooder_(flooder),
       is_counting_(seed >= kFirstCountingSeed),
       special_(is_counting_ ? Special::kNone
                             : static_cast<Special>((seed - kFirstSeed) %
@@ -65,12 +69,21 @@ void SingleFaults::Demand() {
   SetLatencies(nullptr);
   run_.network.SetFirewall(special_node_.host(), special_ == Special::kFirewalled);
   AwaitGoodLeader();
+  run_.network.on_stream = [this](HostId from, HostId to, bool is_trunk) {
+    streams_.push_back({from, to, is_trunk});
+  };
   if (is_counting_) {
     LimitHandshakes(Kind::kRestart, 4);
     LimitHandshakes(Kind::kCrash, 4);
     LimitHandshakes(Kind::kNoLeader, 6);
-    return;
+  } else {
+    SurviveRandomFaults();
+    SurviveTrunkFaults();
   }
+  run_.network.on_stream = nullptr;
+}
+
+void SingleFaults::SurviveRandomFaults() {
   int slowdowns = 0;
   for (int i = 0; i < kFaultsPerSeed; ++i) {
     const auto kind = static_cast<Kind>(run_.random.Below(static_cast<uint64_t>(Kind::kCount)));
@@ -82,23 +95,11 @@ void SingleFaults::Demand() {
   }
 }
 
-void SingleFaults::Survive(Kind kind) {
+void SingleFaults::KeepSessions(const char* name, const std::function<void()>& fault) {
   std::vector<SessionId> sessions;
   for (const auto& client : run_.clients) sessions.push_back(client->session_id());
-  SimNode& leader = *run_.Leader();
-  SimNode& victim =
-      run_.random.Chance(1, 2) ? leader : *run_.nodes[run_.random.Below(run_.nodes.size())];
-  const raft::Term term = run_.HighestTerm();
-  const char* const name = kSingleFaultNames.at(static_cast<size_t>(kind));
-  run_.trace(absl::StrCat("single fault: ", name, ", victim ", victim.node_id()));
-  const bool needs_no_handshake = kind != Kind::kSilence && kind <= Kind::kClusterFreeze;
-  if (needs_no_handshake && special_ != Special::kFirewalled) {
-    InjectWithoutHandshakes(kind, victim);
-  } else {
-    Inject(kind, victim);
-  }
-  AwaitGoodLeader();
-
+  streams_.clear();
+  fault();
   int losses = 0;
   for (size_t i = 0; i < sessions.size(); ++i) {
     if (run_.clients[i]->session_id() != sessions[i] || !run_.clients[i]->BelievesInSession())
@@ -106,12 +107,46 @@ void SingleFaults::Survive(Kind kind) {
   }
   LOCKD_CHECK(losses == 0, "NoNeedlessLoss: a ", name, " cost ", losses, " of ", sessions.size(),
               " clients their sessions");
+}
+
+void SingleFaults::Survive(Kind kind) {
+  SimNode& leader = *run_.Leader();
+  SimNode& victim =
+      run_.random.Chance(1, 2) ? leader : *run_.nodes[run_.random.Below(run_.nodes.size())];
+  const raft::Term term = run_.HighestTerm();
+  const char* const name = kSingleFaultNames.at(static_cast<size_t>(kind));
+  run_.trace(absl::StrCat("single fault: ", name, ", victim ", victim.node_id()));
+  const bool needs_no_handshake = kind != Kind::kSilence && kind <= Kind::kClusterFreeze;
+  KeepSessions(name, [&] {
+    if (needs_no_handshake && special_ != Special::kFirewalled) {
+      InjectWithoutHandshakes(kind, victim);
+    } else {
+      Inject(kind, victim);
+    }
+    AwaitGoodLeader();
+  });
+  CheckStreamsBetweenNodes(kind, victim);
   if (kind > Kind::kRestart) return;
   const uint64_t elections = run_.HighestTerm() - term;
   LOCKD_CHECK(&victim == &leader || elections == 0, "LeaderStays: the ", name,
               " of a follower caused ", elections, " elections");
   LOCKD_CHECK(kind != Kind::kRestart || elections <= 1,
               "SuccessorStays: the restart of the leader caused ", elections, " elections");
+}
+
+void SingleFaults::CheckStreamsBetweenNodes(Kind kind, const SimNode& victim) const {
+  // The kernel ends the trunks whose packets are lost.
+  if (kind == Kind::kClusterSilence || kind == Kind::kNoLeader) return;
+  const bool loses_trunks =
+      kind == Kind::kCrash || kind == Kind::kRestart || kind == Kind::kSilence;
+  for (const Stream& stream : streams_) {
+    if (!IsNode(stream.from)) continue;
+    const bool is_of_victim = stream.from == victim.host() || stream.to == victim.host();
+    LOCKD_CHECK(stream.is_trunk && is_of_victim && loses_trunks, "NoHandshakeBetweenNodes: a ",
+                kSingleFaultNames.at(static_cast<size_t>(kind)), " with victim ", victim.node_id(),
+                " made node ", stream.from, " dial a ", stream.is_trunk ? "trunk" : "relay",
+                " to node ", stream.to);
+  }
 }
 
 void SingleFaults::InjectWithoutHandshakes(Kind kind, SimNode& victim) {
@@ -121,12 +156,10 @@ void SingleFaults::InjectWithoutHandshakes(Kind kind, SimNode& victim) {
     run_.clients[i]->StallHandshakes(true);
     prepared.insert(run_.clients[i]->host());
   }
-  size_t dials = 0;
-  run_.network.on_stream = [&](HostId from, HostId to) {
-    if (prepared.contains(from) && to != victim.host()) ++dials;
-  };
   Inject(kind, victim);
-  run_.network.on_stream = nullptr;
+  const auto dials = std::ranges::count_if(streams_, [&](const Stream& stream) {
+    return prepared.contains(stream.from) && stream.to != victim.host();
+  });
   // Clients cannot tell stopped nodes from dead connections, so they dial in vain.
   LOCKD_CHECK(dials == 0 || kind == Kind::kClusterFreeze, "NoHandshake: ", prepared.size(),
               " clients with spares have dialled healthy nodes ", dials, " times");
@@ -139,15 +172,16 @@ void SingleFaults::LimitHandshakes(Kind kind, size_t per_client_max) {
     return std::any_of(processes.begin(), processes.end(),
                        [host](const auto& each) { return each->host() == host; });
   };
-  size_t handshakes = 0;
-  run_.network.on_stream = [&](HostId from, HostId to) {
-    if (has(run_.nodes, from)) handshakes += 2;  // a relay
-    if (has(run_.nodes, to) && (has(run_.clients, from) || run_.network.IsBalancer(from)))
-      ++handshakes;
-  };
-  Inject(kind, *run_.Leader());
+  SimNode& victim = *run_.Leader();
+  streams_.clear();
+  Inject(kind, victim);
   AwaitGoodLeader();
-  run_.network.on_stream = nullptr;
+  CheckStreamsBetweenNodes(kind, victim);
+  size_t handshakes = 0;
+  for (const auto& [from, to, is_trunk] : streams_) {
+    if (IsNode(from)) handshakes += 2;  // at both ends
+    if (IsNode(to) && (has(run_.clients, from) || run_.network.IsBalancer(from))) ++handshakes;
+  }
   const std::string report =
       absl::StrCat("fault ", static_cast<int>(kind), " cost ", run_.clients.size(), " clients ",
                    handshakes, " handshakes");
@@ -224,6 +258,71 @@ void SingleFaults::AwaitGoodLeader() {
              "a near and reachable leader", has_good_leader);
   run_.Wait(kSettlingTime);
   LOCKD_CHECK(has_good_leader(), "LeaderStays: the leadership has left a good node");
+}
+
+// ---- Trunks
+
+void SingleFaults::SurviveTrunkFaults() {
+  const raft::Term term = run_.HighestTerm();
+  KeepSessions("break of the trunks", [this] { BreakTrunks(); });
+  KeepSessions("stall of the trunks", [this] { StallTrunks(); });
+  KeepSessions("flood", [this] { FloodTrunk(); });
+  LOCKD_CHECK(run_.HighestTerm() == term, "LeaderStays: a fault of the trunks caused an election");
+}
+
+void SingleFaults::BreakTrunks() {
+  run_.trace("single fault: the trunks break");
+  const HostId leader = run_.Leader()->host();
+  for (const auto& node : run_.nodes) {
+    const bool is_broken = run_.network.BreakTrunk(node->host(), leader);
+    LOCKD_CHECK(is_broken || node->host() == leader, "TrunksStand: node ", node->node_id(),
+                " has no trunk to the leader");
+  }
+  run_.Wait(kNodeOutage);
+  DemandRelays("a break", /*floods=*/1, /*requests=*/1);
+}
+
+void SingleFaults::StallTrunks() {
+  run_.trace("single fault: the trunks stall");
+  const HostId leader = run_.Leader()->host();
+  for (const auto& node : run_.nodes) {
+    run_.network.StallTrunk(node->host(), leader, run_.scheduler.now() + 2 * kNodeOutage);
+  }
+  // Other clients would hide a stall, because they move to the leader. This one stays.
+  flooder_.Flood(FollowerHost(), /*requests=*/1, /*replies=*/1);
+  run_.Await(kStallTime, "a reply through a stalled trunk",
+             [this] { return flooder_.floods_in_progress() == 0; });
+  DemandRelays("a stall", /*floods=*/1, /*requests=*/1);
+  run_.Wait(kNodeOutage);
+  run_.network.EndTrunkStalls();
+}
+
+void SingleFaults::FloodTrunk() {
+  run_.trace("single fault: clients flood a trunk");
+  // These leave while their replies are in transit, which must not use up the trunk's window.
+  for (int round = 0; round < 4; ++round) {
+    for (int i = 0; i < 4; ++i) {
+      flooder_.Flood(FollowerHost(), SimFlooder::kRequestsMax, run_.random.Between(2, 50));
+    }
+    run_.Wait(kSeconds);
+  }
+  DemandRelays("clients have left in a flood", /*floods=*/5, SimFlooder::kRequestsMax);
+  run_.Wait(kNodeOutage);
+}
+
+void SingleFaults::DemandRelays(const char* after, uint64_t floods, uint64_t requests) {
+  const uint64_t served = flooder_.floods_served() + floods;
+  for (uint64_t i = 0; i < floods; ++i) flooder_.Flood(FollowerHost(), requests, requests);
+  run_.Await(kAnswerTime, absl::StrCat("the reply to every relayed read after ", after).c_str(),
+             [&] { return flooder_.floods_served() >= served; });
+}
+
+HostId SingleFaults::FollowerHost() const {
+  for (const auto& node : run_.nodes) {
+    const bool is_hidden = special_ == Special::kFirewalled && node.get() == &special_node_;
+    if (node.get() != run_.Leader() && !is_hidden) return node->host();
+  }
+  LOCKD_UNREACHABLE();
 }
 
 }  // namespace lockd::sim

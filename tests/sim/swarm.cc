@@ -46,6 +46,8 @@ constexpr std::array<FaultSpec, kFaultCount> kSpecs = {{
     {"connection-stalled", kOccasion, 10, 100},
     {"death-untold", kOccasion, 20, 80},
     {"accept-unanswered", kOccasion, 5, 40},
+    {"trunk-broken", kTimed, 1_s, 10_s},
+    {"trunk-stalled", kTimed, 2_s, 15_s},
     {"node-crash", kTimed, 2_s, 20_s},
     {"cluster-crash", kTimed, 10_s, 60_s},
     {"majority-crash", kTimed, 10_s, 60_s},
@@ -107,6 +109,7 @@ constexpr std::array<FaultSpec, kFaultCount> kSpecs = {{
     {"reconnect-crowd", kTimed, 10_s, 60_s},
     {"cancel-meets-grant", kOccasion, 1, 20},
     {"client-reads-slowly", kTimed, 3_s, 20_s},
+    {"clients-flood", kTimed, 5_s, 30_s},
     {"hostile-bytes", kTimed, 2_s, 20_s},
     {"simple-client-crash", kTimed, 3_s, 20_s},
     {"session-handed-over", kTimed, 1_s, 10_s},
@@ -131,12 +134,14 @@ constexpr uint64_t kApartForTokenFloors = 0x666c6f6f72732121ULL;
 constexpr uint64_t kApartForLogFaults = 0x666f726d61742033ULL;
 constexpr uint64_t kApartForRoutes = 0x726f757465732121ULL;
 constexpr uint64_t kApartForStoredLogs = 0x73746f7265642121ULL;
+constexpr uint64_t kApartForTrunks = 0x7472756e6b732121ULL;
 constexpr Fault kDrawnApart[] = {
     Fault::kNodeUpgraded,     Fault::kBackupSaved,       Fault::kClusterRestored,
     Fault::kLongCut,          Fault::kConnectionStalled, Fault::kDeathUntold,
     Fault::kAcceptUnanswered, Fault::kSimpleClientCrash, Fault::kHoldRevoked,
     Fault::kSessionRevoked,   Fault::kSessionHandedOver, Fault::kHoldFreedNow,
-    Fault::kTokenFloorRaised, Fault::kFirewall,
+    Fault::kTokenFloorRaised, Fault::kFirewall,          Fault::kTrunkBroken,
+    Fault::kTrunkStalled,     Fault::kClientsFlood,
 };
 
 bool IsDrawnApart(Fault fault) {
@@ -274,6 +279,16 @@ void Swarm::DrawStoredLog(uint64_t seed) {
   stored_level = static_cast<uint32_t>(random.Between(1, state::kFeatureLevelMin - 1));
 }
 
+// Only seeds with relayed clients have faults of trunks.
+void Swarm::DrawTrunks(uint64_t seed) {
+  Random random(seed ^ kApartForTrunks);
+  DrawRate(&random, Fault::kClientsFlood, random.Chance(1, 5));
+  const bool has_relays = has(Fault::kClientsFlood) || balanced_clients + simple_clients > 0;
+  DrawRate(&random, Fault::kTrunkBroken, random.Chance(1, 2) && has_relays);
+  DrawRate(&random, Fault::kTrunkStalled, random.Chance(1, 2) && has_relays);
+  if (random.Chance(1, 2)) output_bytes_max = size_t{1} << random.Between(12, 18);
+}
+
 Time Swarm::LongestSession() const {
   if (http_callers > 0) return (kLongLeaseMs * 101 / 100 + kLeaseAtLeastMs) * kMillis;
   return std::max(ttl_ms * 101 / 100 + grace_ms, simple_ttl_ms * 101 / 100) * kMillis;
@@ -334,6 +349,7 @@ Swarm Swarm::Draw(Random* random, uint64_t seed) {
   swarm.DrawLogFaults(seed);
   swarm.DrawRoutes(seed);
   swarm.DrawStoredLog(seed);
+  swarm.DrawTrunks(seed);
   return swarm;
 }
 

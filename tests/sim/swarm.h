@@ -43,6 +43,9 @@ enum class Fault : uint8_t {
   kConnectionStalled,  // bytes that met a cut come long after its end (sim_network.h)
   kDeathUntold,        // a machine is gone, and no connection is closed, even when it is back
   kAcceptUnanswered,   // something accepts a connection between nodes, and never answers
+  // Network: one trunk, while the peer links work.
+  kTrunkBroken,
+  kTrunkStalled,  // it carries nothing, and neither end is told
   // Processes.
   kNodeCrash,
   kClusterCrash,        // all nodes at once
@@ -112,6 +115,7 @@ enum class Fault : uint8_t {
   kReconnectCrowd,     // all clients lose their connections at once
   kCancelMeetsGrant,   // a cancel that is sent when the grant is on its way
   kClientReadsSlowly,  // answers lie unread
+  kClientsFlood,       // a few clients pipeline many large reads at one node (sim_flooder.h)
   kHostileBytes,       // a stranger sends garbage to a client or a peer port
   kSimpleClientCrash,  // of a client that any node serves
   kSessionHandedOver,  // to another process, by a ticket
@@ -143,6 +147,8 @@ struct Swarm {
   size_t clients = 8;
   size_t balanced_clients = 0;        // so many of them reach the nodes only through a balancer
   bool has_spare_connections = true;  // Half of the clients keep spares, and a quarter standbys.
+  bool has_trunks = true;  // If not, each relay has its own connection, as with kVersionBefore.
+  size_t output_bytes_max = 4 * 1024 * 1024;  // that may wait for a channel's window
   size_t locks = 3;
   Time duration = 180 * kSeconds;  // of the faulty part
 
@@ -218,6 +224,7 @@ struct Swarm {
   void DrawLogFaults(uint64_t seed);
   void DrawRoutes(uint64_t seed);
   void DrawStoredLog(uint64_t seed);
+  void DrawTrunks(uint64_t seed);
 };
 
 }  // namespace lockd::sim
