@@ -14,6 +14,7 @@ lockd_fuzzer(fuzz_raft_group RUNS 1000
   SOURCES fuzz_raft_group.cc ${CMAKE_SOURCE_DIR}/tests/consensus/raft/group.cc
   DEPS lockd_raft_checks)
 lockd_fuzzer(fuzz_peer_frame RUNS 10000 SOURCES fuzz_peer_frame.cc DEPS lockd_node)
+lockd_fuzzer(fuzz_trunk RUNS 1000 SOURCES fuzz_trunk.cc DEPS lockd_node)
 lockd_fuzzer(fuzz_node_client RUNS 500 SOURCES fuzz_node_client.cc DEPS lockd_node_env lockd_raft_checks)
 lockd_fuzzer(fuzz_command_line RUNS 500 SOURCES fuzz_command_line.cc DEPS lockd_config lockd_lockctl lockd_lockbench)
 lockd_fuzzer(fuzz_snapshot_loader RUNS 5000 SOURCES fuzz_snapshot_loader.cc DEPS lockd_state)

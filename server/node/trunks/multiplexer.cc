@@ -43,7 +43,7 @@ void Multiplexer::Drop(RelayId id) {
 }
 
 RelayId Multiplexer::FullestChannel() const {
-  std::pair<size_t, RelayId> fullest;  // The id breaks ties, so the map's order has no effect.
+  std::pair<size_t, RelayId> fullest;
   for (const auto& [id, channel] : channels_) fullest = std::max(fullest, {channel.waiting, id});
   return fullest.second;
 }

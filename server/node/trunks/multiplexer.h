@@ -23,7 +23,7 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/flat_hash_map.h"
+#include "absl/container/btree_map.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -111,7 +111,7 @@ class Multiplexer {
 
   End end_;
   size_t waiting_bytes_max_;
-  absl::flat_hash_map<RelayId, Channel> channels_;
+  absl::btree_map<RelayId, Channel> channels_;
   std::vector<RelayId> changed_;  // since the last Flush
   std::deque<RelayId> turns_;     // the channels that wait for the trunk's window
   std::vector<RelayId> dropped_;

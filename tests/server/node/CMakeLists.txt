@@ -56,6 +56,8 @@ lockd_test(node_test LABEL unit
     clients/history/node_watch_test.cc
     clients/history/watches_test.cc
     replication/write_policy_test.cc
+    trunks/multiplexer_test.cc
+    trunks/trunks_test.cc
     clients/access/gate_test.cc
     clients/access/quota_gate_test.cc
   DEPS lockd_node_env lockd_raft_checks lockd_snapshot_file)
