@@ -28,7 +28,7 @@ using http::RequestParser;
 
 constexpr auto kNoDeadline = std::chrono::steady_clock::time_point::max();
 constexpr std::chrono::seconds kIdleRelayTimeout{1};
-// A new relay would cost a handshake, so this one lasts until the next renewal of a default lease.
+// Without a trunk, a new relay costs a handshake. So this one lasts until a default lease's next renewal.
 constexpr std::chrono::seconds kIdleTlsRelayTimeout{4};
 // The most that a client may pipeline behind a request that waits. More counts as a hang-up.
 constexpr size_t kPipelinedBytesMax = kHeadBytesMax + kBodyBytesMax;

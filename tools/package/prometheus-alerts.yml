@@ -144,6 +144,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} runs but serves no clients ({{ $labels.code }})"
           runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-node-is-behind
+      - alert: LockdCannotForward
+        expr: lockd_problem{code="cannot_forward"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot forward its clients to the leader"
+          runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-follower-cannot-forward
       # This also reveals two clusters in one scrape job, where the leader of one would hide the death of the other.
       - alert: LockdSeveralLeaders
         expr: sum by (job, namespace, cluster) (lockd_is_leader) > 1

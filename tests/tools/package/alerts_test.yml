@@ -362,6 +362,21 @@ tests:
               summary: "a runs but serves no clients (catching_up)"
               runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-node-is-behind
 
+  - name: a follower has no trunk to the leader
+    interval: 1m
+    input_series:
+      - {series: 'lockd_problem{job="lockd", instance="a", code="cannot_forward"}', values: 0 1x2 0}
+      - {series: 'lockd_problem{job="lockd", instance="b", code="cannot_forward"}', values: 0 1 0x2}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: LockdCannotForward
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, instance: a, code: cannot_forward}
+            exp_annotations:
+              summary: "a cannot forward its clients to the leader"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-follower-cannot-forward
+      - {eval_time: 4m, alertname: LockdCannotForward, exp_alerts: []}
+
   - name: two nodes lead
     interval: 1m
     input_series:
