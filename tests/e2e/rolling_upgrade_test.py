@@ -1,5 +1,6 @@
 """Rolls three nodes with TLS from the previous release to today's version and back, under clients of both.
-Also upgrades one node of a cluster that is below the lowest feature level of today's version.
+Does the same under a crowd that reaches only HAProxy. Also upgrades one node of a cluster that is below the lowest feature
+level of today's version.
 
 LOCKD_PREVIOUS_TREE is the source of that release, with its programs in build/release. `.ci/run --full upgrades` runs it.
 """
@@ -12,14 +13,22 @@ import concurrent.futures
 import contextlib
 import itertools
 import json
+import signal
+import socket
 import subprocess
 import threading
+import time
 import unittest
 from pathlib import Path
 from typing import NamedTuple
 
+import pki
 from http_api import Caller
-from nodes import BIN, TIMEOUT, ApiCluster, SecureCluster, eventually
+from http_proxies import TcpBalancer
+from lockd import lock_pb2 as pb
+from lockd.core import wire
+from nodes import BIN, TIMEOUT, ApiCluster, SecureCluster, eventually, free_address
+from raw_connection import RawConnection
 
 
 class Version(NamedTuple):
@@ -45,8 +54,20 @@ class MixedCluster(SecureCluster):
         super().prepare()
         self.versions = [OLD] * 3
 
-    def start(self, node):
-        super().start(node, programs=self.versions[node].programs)
+    def start(self, node, *flags):
+        super().start(node, *flags, programs=self.versions[node].programs)
+
+    def restart(self, node, version, *flags):
+        self.stop(node)
+        self.versions[node] = version
+        self.start(node, *flags)
+
+    def make_leader(self, node):
+        def leads():
+            self.lockctl("transfer-leadership", f"--to={node + 1}")
+            return self.leader() == node
+
+        self._test.assertTrue(eventually(leads), self.log(node))
 
 
 class Job(NamedTuple):
@@ -131,9 +152,7 @@ class RollingUpgradeTest(unittest.TestCase):
         cluster = self.cluster
         cluster.ask("snapshot", "take", f"--endpoints={cluster.endpoints[node]}")  # The other version must load it.
         with self.competition():
-            cluster.stop(node)
-            cluster.versions[node] = version
-            cluster.start(node)
+            cluster.restart(node, version)
             self.expect_health(f"--endpoint={cluster.endpoints[node]}")
         cluster.leader()
         self.expect_health()
@@ -148,13 +167,6 @@ class RollingUpgradeTest(unittest.TestCase):
 
             self.assertTrue(eventually(lambda: (line := health()).startswith("healthy") and "missing" not in line),
                             "".join(map(self.cluster.log, range(3))))
-
-    def make_leader(self, node):
-        def leads():
-            self.cluster.lockctl("transfer-leadership", f"--to={node + 1}")
-            return self.cluster.leader() == node
-
-        self.assertTrue(eventually(leads), self.cluster.log(node))
 
     def expect_orderly_journal(self, name):
         lines = self.journal(name)
@@ -176,7 +188,7 @@ class RollingUpgradeTest(unittest.TestCase):
             print(f"node {node + 1} gets the {version.name} version", flush=True)
             self.replace(node, version)
             for leader in (node, (node + 1) % 3):  # While the versions differ, each of them leads once.
-                self.make_leader(leader)
+                self.cluster.make_leader(leader)
                 for number in range(len(CLIENTS)):
                     self.expect_queue(f"kept{number}")
                     self.pass_on(f"queue{number}")
@@ -186,6 +198,86 @@ class RollingUpgradeTest(unittest.TestCase):
                 self.finish(job)
         for name in (*self.queues, "busy"):
             self.expect_orderly_journal(name)
+
+
+class HiddenCluster(MixedCluster):
+    """The nodes advertise client addresses that never reply."""
+
+    def prepare(self):
+        super().prepare()
+        self._silent = [self._test.enterContext(socket.create_server(("127.0.0.1", 0), backlog=0)) for _ in self.endpoints]
+
+    def start(self, node, *flags):
+        super().start(node, "--client-advertise=%s:%d" % self._silent[node].getsockname(), *flags)
+
+
+class RelayedClientsTest(unittest.TestCase):
+    JOBS = 40
+    CHECK_INTERVAL = 1  # of HAProxy, in seconds
+
+    def test_a_crowd_behind_haproxy_keeps_its_locks_forward_and_back(self):
+        """The jobs have the default TTL and grace."""
+        cluster = HiddenCluster(self, 3, "--segment-bytes=1MiB", "--client-certificates=required")
+        balancer = TcpBalancer(self, free_address(self), free_address(self), cluster.endpoints, cluster.endpoints, cluster.sites)
+        environment = {**os.environ, **cluster.identity("admin"), "LOCKD_ENDPOINTS": balancer.address}
+        jobs = []
+        for number in range(self.JOBS):
+            jobs.append(self.enterContext(subprocess.Popen(
+                [OLD.programs / "lockctl", "lock", f"job{number}", "--", "sh", "-c", "echo $LOCKD_TOKEN; exec cat"],
+                env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)))
+            self.addCleanup(jobs[-1].kill)
+        tokens = {f"job{number}": job.stdout.readline().strip() for number, job in enumerate(jobs)}
+        channels = {}  # the most that a leader had, by the versions of the nodes
+
+        def expect_crowd():
+            def is_attached():
+                self.assertEqual([job.poll() for job in jobs], [None] * self.JOBS, "a job has lost its lock")
+                return sum(bool(it.get("address")) for it in json.loads(cluster.ask("sessions", "--json"))) == self.JOBS
+
+            self.assertTrue(eventually(is_attached))
+            time.sleep(2 * self.CHECK_INTERVAL)
+            self.assertEqual({lock["lock_id"]: lock["token"] for lock in json.loads(cluster.ask("list", "--json"))}, tokens)
+            versions = tuple(version.name for version in cluster.versions)
+            channels[versions] = max(channels.get(versions, 0), cluster.metric(cluster.leader(), "trunk_channels_in"))
+
+        for version, node in itertools.product((NEW, OLD), range(3)):
+            print(f"node {node + 1} behind HAProxy gets the {version.name} version", flush=True)
+            cluster.restart(node, version)
+            self.assertTrue(eventually(lambda: cluster.lockctl("health", f"--endpoint={cluster.endpoints[node]}").returncode == 0))
+            expect_crowd()
+            for leader in (node, (node + 1) % 3):  # The second one is restarted next, so both versions also stop as the leader.
+                cluster.make_leader(leader)
+                expect_crowd()
+
+        self.assertGreater(channels["new", "new", "new"], 0, "no job was relayed over a trunk")
+        for job in jobs:
+            job.stdin.close()
+        self.assertEqual([job.wait(TIMEOUT) for job in jobs], [0] * self.JOBS)
+
+    def test_a_resumed_relay_to_a_leader_without_trunks_is_verified_like_a_new_one(self):
+        cluster = MixedCluster(self, 3, "--segment-bytes=1MiB", "--election-timeout-min=2s", "--election-timeout-max=3s")
+        root = pki.Authority()
+        team = root.intermediate("team")
+        team.node("third").save(cluster.folder, "third")
+        with open(cluster.folder / "authority.crt", "ab") as trusted:
+            trusted.write(root.pem)
+        pki.write(cluster.folder / "authority.crl", root.crl())
+        cluster.restart(0, NEW, "--crl=authority.crl")
+        cluster.restart(1, OLD)
+        cluster.restart(2, OLD, "--certificate=third.crt", "--key=third.key")
+        cluster.make_leader(2)
+        host, port = cluster.endpoints[0].split(":")
+        for _ in range(2):
+            resumed = cluster.metric(0, "tls_resumptions_total")
+            client = RawConnection(self.enterContext(socket.create_connection((host, int(port)), TIMEOUT)), cluster.tls("admin"))
+            self.addCleanup(client.close)
+            self.assertIsInstance(client.call(wire.GET, pb.GetLockRequest(name=b"a")), pb.GetLockReply)
+        self.assertTrue(eventually(lambda: cluster.metric(0, "tls_resumptions_total") > resumed))
+
+        for revoked, logged in (root.client("other"), "and closed 0"), (team, "and closed 4"):  # both links, and both relays
+            pki.write(cluster.folder / "authority.crl", root.crl(revoked))
+            cluster.nodes[0].send_signal(signal.SIGHUP)
+            cluster.nodes[0].await_log(logged)
 
 
 class LowCluster(ApiCluster):
