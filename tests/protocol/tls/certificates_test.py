@@ -65,6 +65,9 @@ class PkiCluster(SecureCluster):
         name = f'problem{{code="{code}"}}'
         self._test.assertTrue(eventually(lambda: (self.metric(node, name) == 1) == is_present), self.log(node))
 
+    def await_trunks(self) -> None:
+        self._test.assertTrue(eventually(lambda: all(self.metric(node, "trunks") == len(self.nodes) - 1 for node in self.nodes)))
+
     def context(self, certificate: pki.Certificate) -> ssl.SSLContext:
         """Returns a client's context that accepts any node, so that only the node's checks count."""
         certificate.save(self.folder, "raw")
@@ -171,14 +174,34 @@ class RevocationTest(unittest.TestCase):
         cluster.leader()
         relayed = cluster.connect(cluster.ca.client("simple"), 0)
         open_session(relayed)
+        cluster.await_trunks()
 
         cluster.install("authority.crl", cluster.ca.crl(own), "open connections again", nodes=[0])
-        self.assertEqual(cluster.log(0).count("closing the connection with node third"), 3)  # both links, and the relay
+        self.assertEqual(cluster.log(0).count("closing the connection with node third"), 4)  # both links, and both trunks
         cluster.install("authority.crl", cluster.ca.crl(own), "SIGHUP received")
         cluster.await_problem("certificate_revoked", node=2)
         self.assertEqual(cluster.get(2, "/health")[0], 503)
         self.assertTrue(eventually(lambda: cluster.metric(0, "is_leader") + cluster.metric(1, "is_leader") == 1))
         self.assertTrue(is_open(relayed))
+
+    def test_a_revoked_follower_loses_its_trunk_and_gets_no_new_one(self) -> None:
+        cluster = PkiCluster(self, 3, "--election-timeout-min=2s", "--election-timeout-max=3s")
+        own = cluster.ca.node("third").save(cluster.folder, "third")
+        cluster.stop(2)
+        cluster.start(2, "--certificate=third.crt", "--key=third.key")
+        cluster.leader()
+        cluster.ask("transfer-leadership", "1")
+        cluster.leader()
+        cluster.await_trunks()
+        kept, cut = (cluster.connect(cluster.ca.client("simple"), node) for node in (1, 2))
+        renewals = [pb.KeepAliveRequest(session_id=open_session(connection).session_id) for connection in (kept, cut)]
+        self.assertTrue(eventually(lambda: cluster.metric(0, "trunk_channels_in") == 2))
+
+        cluster.install("authority.crl", cluster.ca.crl(own), "open connections again", nodes=[0])  # Only the leader knows.
+        self.assertTrue(eventually(lambda: (cluster.metric(0, "trunks"), cluster.metric(0, "trunk_channels_in")) == (1, 1)))
+        self.assertIsInstance(cut.call(wire.KEEP_ALIVE, renewals[1]), pb.Error)
+        self.assertIsInstance(open_session(cut), pb.Error)
+        self.assertIsInstance(kept.call(wire.KEEP_ALIVE, renewals[0]), pb.KeepAliveReply)
 
     def test_a_revoked_intermediate_counts_for_open_and_resumed_connections(self) -> None:
         cluster = PkiCluster(self, 1)
@@ -204,25 +227,24 @@ class RevocationTest(unittest.TestCase):
         self.assertRaisesRegex(OSError, "REVOKED", cluster.connect, lower.client("bob"))
 
     def test_a_resumed_relay_is_verified_like_a_new_one(self) -> None:
-        cluster = PkiCluster(self, 3, "--election-timeout-min=2s", "--election-timeout-max=3s")
+        """The test plays a follower without trunks. e2e/rolling_upgrade_test.py covers a leader without them."""
+        cluster = PkiCluster(self, 3)
+        leader = cluster.leader()
         team = cluster.ca.intermediate("team")
-        team.node("third").save(cluster.folder, "third")
-        cluster.stop(2)
-        cluster.start(2, "--certificate=third.crt", "--key=third.key")
-        cluster.leader()
-        for leader, follower in ((2, 0), (0, 2)):
-            cluster.ask("transfer-leadership", str(leader + 1))
-            cluster.leader()
-            relayed = []
-            for _ in range(2):
-                resumed = cluster.metric(follower, "tls_resumptions_total")
-                relayed.append(cluster.connect(cluster.ca.client("simple"), follower))
-                open_session(relayed[-1])
-            self.assertTrue(eventually(lambda: cluster.metric(follower, "tls_resumptions_total") > resumed))
-            cluster.install("authority.crl", cluster.ca.crl(cluster.ca.client("other")), "and closed 0")
+        context, (host, port) = cluster.context(team.node("other")), cluster.peers[leader].split(":")
+        relays, ticket = [], None
+        for _ in range(2):
+            plain = socket.create_connection((host, int(port)), TIMEOUT)
+            plain.sendall(b"LOCKDRL1")
+            secured = self.enterContext(context.wrap_socket(plain, session=ticket))
+            relays.append(RawConnection(secured))
+            self.assertEqual(secured.session_reused, ticket is not None)
+            ticket = secured.session
 
-        cluster.install("authority.crl", cluster.ca.crl(team), "open connections again", nodes=[0])
-        self.assertEqual(cluster.log(0).count("closing the connection with node third"), 4)  # both links, and both relays
+        cluster.install("authority.crl", cluster.ca.crl(cluster.ca.client("other")), "and closed 0")
+        self.assertTrue(all(map(is_open, relays)))
+        cluster.install("authority.crl", cluster.ca.crl(team), "and closed 2", nodes=[leader])
+        self.assertTrue(eventually(lambda: not any(map(is_open, relays))))
 
     def test_a_replaced_ca_closes_its_connections_and_a_ca_needs_no_list(self) -> None:
         cluster = PkiCluster(self, 1)
