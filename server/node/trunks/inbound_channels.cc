@@ -101,10 +101,25 @@ void InboundChannels::Carry(const ClientOutput& output) {
   if (trunk == nullptr) return;
   trunk->multiplexer.Send(id, output.bytes);
   if (output.close) trunk->multiplexer.Close(id);
+  if (trunk->multiplexer.WaitingBytesOf(id) > Multiplexer::kPromptBytesMax) {
+    congested_.insert(output.connection);
+    clients_.reads().Pause(output.connection);
+  }
   for (const RelayId dropped : trunk->multiplexer.TakeDropped()) {
     context_.metrics.Add("trunk_channels_dropped");
     OnEnded(trunk->peer, dropped);
   }
+}
+
+bool InboundChannels::ResumeReads() {
+  const size_t resumed = absl::erase_if(congested_, [this](ConnectionId connection) {
+    const Channel& channel = channels_.at(connection);
+    if (channel.trunk == nullptr || channel.trunk->multiplexer.WaitingBytesOf(channel.id) > 0)
+      return false;
+    clients_.reads().Resume(connection);
+    return true;
+  });
+  return resumed > 0 && clients_.reads().has_work();
 }
 
 void InboundChannels::OnEnded(NodeId peer, RelayId id) {
@@ -128,6 +143,7 @@ void InboundChannels::Forget(ConnectionId connection) {
   if (channel.trunk != nullptr) connection_of_.erase({channel.trunk->peer, channel.id});
   if (channel.place == Place::kAdmitted) --admitted_;
   provisional_.erase(connection);
+  if (congested_.erase(connection) > 0) clients_.reads().Resume(connection);
   channels_.erase(connection);
 }
 

@@ -4,6 +4,9 @@
 // the Intake like that of a paused socket, so each channel gets its own share of a loop iteration.
 // Above the connection limit, a channel is *provisional* until a request shows its rank.
 //
+// A node can make pages of lists faster than a window lets them leave. So while a channel has bulk
+// waiting, its reads are not answered. Its other requests are, so it can still renew its session.
+//
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_TRUNKS_INBOUND_CHANNELS_H_
 #define LOCKD_SERVER_NODE_TRUNKS_INBOUND_CHANNELS_H_
@@ -39,6 +42,8 @@ class InboundChannels {
   // Passes the channel's frames to `deliver` as far as the Intake admits them, and then its end.
   void Resume(ConnectionId connection, absl::FunctionRef<void(const FrameView&)> deliver);
   void Carry(const ClientOutput& output);
+  // Call after the multiplexers have been flushed. Returns true if a read can now be answered.
+  [[nodiscard]] bool ResumeReads();
 
   [[nodiscard]] size_t size() const { return channels_.size(); }
   // The channels that count towards the connection limit.
@@ -70,6 +75,7 @@ class InboundChannels {
   absl::flat_hash_map<ConnectionId, Channel> channels_;
   absl::btree_map<std::pair<NodeId, RelayId>, ConnectionId> connection_of_;  // until they end
   absl::btree_set<ConnectionId> provisional_;
+  absl::btree_set<ConnectionId> congested_;  // their reads are paused
   size_t admitted_ = 0;
 };
 

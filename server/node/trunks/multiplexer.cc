@@ -37,6 +37,11 @@ void Multiplexer::Send(RelayId id, absl::string_view bytes) {
   while (waiting_bytes_ > kFullChannelsMax * waiting_bytes_max_) Drop(FullestChannel());
 }
 
+size_t Multiplexer::WaitingBytesOf(RelayId id) const {
+  const auto found = channels_.find(id);
+  return found == channels_.end() ? 0 : found->second.waiting;
+}
+
 void Multiplexer::Drop(RelayId id) {
   Close(id);
   dropped_.push_back(id);

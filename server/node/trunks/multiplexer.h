@@ -82,6 +82,7 @@ class Multiplexer {
   [[nodiscard]] std::vector<RelayId> TakeDropped() { return std::exchange(dropped_, {}); }
 
   [[nodiscard]] size_t channel_count() const { return channels_.size(); }
+  [[nodiscard]] size_t WaitingBytesOf(RelayId id) const;
   [[nodiscard]] size_t waiting_bytes() const { return waiting_bytes_; }
 
  private:

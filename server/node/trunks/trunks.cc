@@ -59,7 +59,7 @@ void Trunks::CarryChannels(NodeActions* actions) {
   });
   links_.Flush(&actions->peers);
   // The other parts learn of a dropped channel in the next loop iteration.
-  if (context_.metrics.Get("trunk_channels_dropped") != dropped)
+  if (inbound_.ResumeReads() || context_.metrics.Get("trunk_channels_dropped") != dropped)
     actions->next_wakeup = context_.now;
 }
 

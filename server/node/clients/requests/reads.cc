@@ -312,7 +312,7 @@ void Reads::FailAll() {
 
 void Reads::AnswerOrDefer(Read read, int64_t age_ms) {
   const ConnectionId connection = read.request.connection;
-  if (deferred_.empty() && context_.budget.has_room()) {
+  if (deferred_.empty() && context_.budget.has_room() && !deferred_.IsPaused(connection)) {
     AnswerAndCharge(read, age_ms);
   } else if (deferred_.size() < context_.options.pending_reads_max || !deferred_.Has(connection)) {
     // Each connection has room for one read, so that other clients cannot lock it out.

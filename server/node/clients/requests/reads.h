@@ -21,6 +21,7 @@
 #include <list>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -48,7 +49,7 @@ class FairQueue {
  public:
   void Push(ConnectionId connection, Item item) {
     std::list<Item>& items = items_[connection];
-    if (items.empty()) rotation_.push_back(connection);
+    if (items.empty() && !IsPaused(connection)) rotation_.push_back(connection);
     items.push_back(std::move(item));
     ++size_;
   }
@@ -69,13 +70,26 @@ class FairQueue {
     return item;
   }
 
+  // A paused connection keeps its items, but gets no turn.
+  void Pause(ConnectionId connection) {
+    if (paused_.insert(connection).second && Has(connection)) std::erase(rotation_, connection);
+  }
+  void Resume(ConnectionId connection) {
+    if (paused_.erase(connection) > 0 && Has(connection)) rotation_.push_back(connection);
+  }
+  [[nodiscard]] bool IsPaused(ConnectionId connection) const {
+    return paused_.contains(connection);
+  }
+
   [[nodiscard]] bool Has(ConnectionId connection) const { return items_.contains(connection); }
-  [[nodiscard]] bool empty() const { return size_ == 0; }
+  // Returns true if Pop has nothing to return.
+  [[nodiscard]] bool empty() const { return rotation_.empty(); }
   [[nodiscard]] size_t size() const { return size_; }
 
  private:
   std::map<ConnectionId, std::list<Item>> items_;  // no list is empty
-  std::deque<ConnectionId> rotation_;              // the keys of items_, next to be served first
+  std::set<ConnectionId> paused_;
+  std::deque<ConnectionId> rotation_;  // the other keys of items_, next to be served first
   size_t size_ = 0;
 };
 
@@ -129,6 +143,10 @@ class Reads {
   void EndTurn(std::optional<int64_t> age_ms);
   // If true, the next loop iteration is due at once.
   [[nodiscard]] bool has_work() const { return !deferred_.empty() || HasDecided(); }
+  // Backpressure for a connection whose replies cannot leave: its reads are deferred until Resume,
+  // which must also be called if it closes.
+  void Pause(ConnectionId connection) { deferred_.Pause(connection); }
+  void Resume(ConnectionId connection) { deferred_.Resume(connection); }
   // Leadership is lost: nothing can be confirmed any more.
   void FailAll();
 

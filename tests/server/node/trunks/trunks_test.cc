@@ -285,8 +285,24 @@ TEST_F(NodeTrunks, AnswerAPingBeforeTheListsOfANeighbour) {
   EXPECT_EQ(pages, 60u);
 }
 
+TEST_F(NodeTrunks, MakePagesOnlyAsFastAsTheyLeaveAndServeTheReadersOtherRequests) {
+  Start();
+  TakeLongNames();
+  TestClient reader = At(follower_);
+  Session session = reader.Open(60'000);
+  env_.SetDistanceMs(follower_, 5);
+  for (int list = 0; list < 200; ++list) reader.Send(Opcode::kListLocks, pb::ListLocksRequest());
+  env_.RunFor(50);
+  const uint32_t request = reader.Send(Opcode::kAcquire, TestClient::AcquireOf(session, "a", 0));
+  env_.RunFor(100);
+  EXPECT_TRUE(reader.ReplyTo(request).has_value());
+  EXPECT_LT(Metric(leader_, "trunk_waiting_bytes"), 512u * 1024);
+  env_.RunFor(3'000);
+  EXPECT_EQ(std::ranges::count(reader.Receive(), false, &Received::is_error), 200);
+}
+
 TEST_F(NodeTrunks, DropOnlyTheChannelOfAClientThatAsksForTooMuch) {
-  for (int id = 1; id <= 3; ++id) env_.options(id).output_bytes_max = 64 * 1024;
+  for (int id = 1; id <= 3; ++id) env_.options(id).output_bytes_max = 1024;
   Start();
   TakeLongNames();
   TestClient reader = At(follower_);
