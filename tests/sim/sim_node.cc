@@ -41,6 +41,10 @@ std::string SimNode::Describe() const {
                       node_->is_serving() ? " serving" : "");
 }
 
+uint64_t SimNode::ChannelsDropped() const {
+  return channels_dropped_ + (is_up() ? node_->metrics().Get("trunk_channels_dropped") : 0);
+}
+
 // ---- Life
 
 storage::StorageOptions SimNode::MakeStorageOptions() {
@@ -238,6 +242,7 @@ void SimNode::Leave() {
 }
 
 void SimNode::EndProcess(storage::MemFileSystem::Unsynced unsynced) {
+  channels_dropped_ = ChannelsDropped();
   node_.reset();
   log_.Close();
   snapshots_.reset();

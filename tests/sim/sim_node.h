@@ -188,6 +188,8 @@ class SimNode : public Host {
   [[nodiscard]] uint32_t feature_level_known() const { return feature_level_known_; }
   // Counts the lives of this process, from 1.
   [[nodiscard]] uint64_t life() const { return life_; }
+  // In all its lives.
+  [[nodiscard]] uint64_t ChannelsDropped() const;
   [[nodiscard]] std::string Describe() const;
 
   void OnDialed(LinkId link) override;
@@ -295,6 +297,7 @@ class SimNode : public Host {
   uint32_t feature_level_known_ = options_.version;
   std::string copied_path_;  // for kStaleFile
   std::string copied_contents_;
+  uint64_t channels_dropped_ = 0;  // by the processes that have ended
 
   // The process: gone at a crash.
   uint64_t life_ = 0;

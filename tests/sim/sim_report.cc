@@ -15,6 +15,7 @@ void SimReport::Add(const SimReport& other) {
   works += other.works;
   stale_writes_refused += other.stale_writes_refused;
   watched_events += other.watched_events;
+  channels_dropped += other.channels_dropped;
   losses += other.losses;
   nodes_lost += other.nodes_lost;
   fault_occasions += other.fault_occasions;

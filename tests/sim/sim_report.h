@@ -25,6 +25,7 @@ struct SimReport {
   uint64_t works = 0;  // fenced writes accepted
   uint64_t stale_writes_refused = 0;
   uint64_t watched_events = 0;
+  uint64_t channels_dropped = 0;  // because too much waited for their windows
   uint64_t losses = 0;
   uint64_t nodes_lost = 0;  // nodes whose disks were permanently rejected
   uint64_t fault_occasions = 0;

@@ -93,7 +93,10 @@ TEST(Simulation, SlowTrunksCarryFloodsAndFail) {
   SimReport sum;
   for (uint64_t seed = 1, runs = 0; runs < 3; ++seed) {
     const Swarm swarm = Swarm::Of(seed);
-    if (!swarm.has(Fault::kClientsFlood) || !swarm.has(Fault::kTrunkStalled)) continue;
+    if (!swarm.has(Fault::kClientsFlood) || !swarm.has(Fault::kTrunkStalled) ||
+        swarm.output_bytes_max >= 128 * 1024) {
+      continue;
+    }
     sum.Add(RunSeed(seed));
     ++runs;
   }
@@ -101,6 +104,7 @@ TEST(Simulation, SlowTrunksCarryFloodsAndFail) {
                            Reach::kTrunkStalls, Reach::kTrunkBreaksUnderChannels}) {
     EXPECT_GT(sum.marks[static_cast<size_t>(mark)], 0u) << static_cast<int>(mark);
   }
+  EXPECT_GT(sum.channels_dropped, 0u);
 }
 
 TEST(Simulation, AWatcherGetsEvents) {

@@ -378,6 +378,7 @@ SimReport Simulation::Report() const {
   }
   report.nodes_lost = restorer_->nodes_lost();
   for (const auto& node : nodes_) report.nodes_lost += node->is_lost() ? 1 : 0;
+  for (const auto& node : nodes_) report.channels_dropped += node->ChannelsDropped();
   report.grants = log().grants();
   report.reads = client_checks_.reads();
   report.works = client_checks_.works();
