@@ -64,7 +64,7 @@ class Crowd:
         return sum(int(self.cluster.metric(node, "spare_connections")) for node in range(3))
 
     def handshakes(self, counted: list[int]) -> list[int]:
-        """Returns the sums of COUNTERS. A relay's handshake counts at both of its nodes."""
+        """Returns the sums of COUNTERS. The handshake of a link or trunk counts at both of its nodes."""
         time.sleep(0.5)  # The metrics lag, and would attribute an earlier lockctl to the fault.
         pages = [self.cluster.get(node, "/metrics", self.cluster.tls("admin"))[1] for node in counted]
         return [sum(int(page.split(f"\nlockd_{name} ")[1].split()[0]) for page in pages) for name in COUNTERS]
