@@ -232,6 +232,7 @@ build_previous_release() {
 
 # Nodes and clients of the previous release work beside today's.
 job_rolling() {
+  tools/install_packages http # HAProxy
   build_previous_release lockd lockctl
   build_programs
   python_test tests/e2e/rolling_upgrade_test.py
@@ -338,6 +339,8 @@ job_measurements() {
   unshare --net tests/bench/failover/measure.py $bin --kills=1 --case=fast
   unshare --net tests/bench/failover/survivors.py $bin --jobs=5 --failure=kill
   unshare --net tests/bench/failover/far_member.py $bin --locks=10000 --rate=1000
+  unshare --net tests/bench/failover/neighbours.py $bin --seconds=1 --mbits=0
+  unshare --net tests/bench/failover/relay_costs.py $bin --rounds=1 --seconds=1
   tests/bench/failover/pauses.sh --each=1 --failure='crash of the leader'
   tools/release x86_64
   tests/bench/static_speed.sh --rounds 1
