@@ -64,6 +64,11 @@ TEST(LongTime, SlowEveryReplicaKnowsOfACrashForAMonth) {
   options.swarm.clients = 2;
   options.is_last_client_idle = true;  // Without a session, the cluster's clock stands still.
   options.swarm.think_mean = 5 * kMinutes;
+  // From feature level 7 on, the record does not expire.
+  options.tune = [slowest = options.tune](node::NodeOptions* node) {
+    slowest(node);
+    node->feature_level_max = 6;
+  };
   LongTimeWorld world(options);
   world.CrashHolder();
   std::vector<state::LockView> held;
