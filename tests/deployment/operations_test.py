@@ -467,10 +467,11 @@ class Operator(HostsTest):
         self.paste("backups", "lockd salvage", self.nodes[1])
         self.nodes[1].copy_to(self.desk, "backup")
         restore = self.block("backups", "lockd restore").partition("\n")[2]
-        self.desk.run("backup=backup\n" + restore.replace("4=10.0.0.3", "5=10.0.0.3").replace("10.0.0.3", "10.0.0.4"))
+        report = self.desk.run("backup=backup\n" + restore.replace("4=10.0.0.3", "5=10.0.0.3").replace("10.0.0.3", "10.0.0.4"))
         for node in self.members:
             self.paste("backups", "enable --now lockd\n", node)
         self.wait_for_voters(3)
+        self.desk.run(re.search(r"lockctl unlock .*", report)[0])
         self.assertGreater(self.take_token(), int(self.token))
         self.assertIn("rescuer", self.desk.run("lockctl policy get"))
 
