@@ -101,7 +101,8 @@ void DeclareLimits(Knobs& knobs, Config& config) {
   knobs.Duration("api-request-timeout", &config.api_request_timeout_ms, 100, 3'600'000,
                  "Time allowed for a client of the HTTP API to send a request or read a response");
   knobs.Bytes("output-bytes-max", &config.output_bytes_max, 64 * kKiB, 1 * kGiB,
-              "Maximum unsent output per client before the client is disconnected");
+              "Maximum unsent output per client, or unsent requests of a relayed client, before it "
+              "is disconnected");
   knobs.Duration("hello-timeout", &config.hello_timeout_ms, 10, 600'000,
                  "Time allowed for a new connection to send its hello message");
   knobs.Duration("frame-timeout", &config.frame_timeout_ms, 100, 3'600'000,

@@ -202,7 +202,9 @@ void Node::OnPeerAccepted(PeerLinkId link, LinkSecurity security) {
 }
 void Node::OnPeerFrame(PeerLinkId link, const FrameView& frame) {
   impl_->housekeeping.OnFrame(frame.header.opcode);
-  if (impl_->trunks.OnFrame(link, frame)) return;
+  const bool is_for_links =
+      frame.header.opcode >= Opcode::kVote && frame.header.opcode <= Opcode::kProbe;
+  if (!is_for_links && impl_->trunks.OnFrame(link, frame)) return;
   const bool participated = impl_->peers.formation().participates();
   std::optional<PeerMessage> received = impl_->peers.links().OnFrame(link, frame);
   if (frame.header.opcode == Opcode::kHello) impl_->replication.OnHello(participated);

@@ -5,7 +5,7 @@
 // Above the connection limit, a channel is *provisional* until a request shows its rank.
 //
 // A node can make pages of lists faster than a window lets them leave. So while a channel has bulk
-// waiting, its reads are not answered. Its other requests are, so it can still renew its session.
+// waiting, its reads are not answered. Its other requests are, so its renewals do not wait for all pages.
 //
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_TRUNKS_INBOUND_CHANNELS_H_

@@ -27,7 +27,7 @@ size_t Multiplexer::Channel::sendable() const {
 
 void Multiplexer::Send(RelayId id, absl::string_view bytes) {
   const auto found = channels_.find(id);
-  if (found == channels_.end()) return;
+  if (found == channels_.end() || found->second.is_closing) return;
   Channel& channel = found->second;
   channel.buffer.append(bytes.data(), bytes.size());
   channel.waiting += bytes.size();
@@ -43,8 +43,8 @@ size_t Multiplexer::WaitingBytesOf(RelayId id) const {
 }
 
 void Multiplexer::Drop(RelayId id) {
-  Close(id);
-  dropped_.push_back(id);
+  if (!channels_.at(id).is_closing) dropped_.push_back(id);
+  Erase(id);
 }
 
 RelayId Multiplexer::FullestChannel() const {
@@ -57,11 +57,16 @@ void Multiplexer::Close(RelayId id) {
   const auto found = channels_.find(id);
   if (found == channels_.end()) return;
   Channel& channel = found->second;
-  if (channel.is_known) {
-    AddPart(id, channel, channel.is_prompt() ? channel.waiting : 0).set_closes(true);
-  }
+  channel.is_closing = true;
+  channel.consumed = channel.uncredited;  // The other end may be closing too, and need the credit.
+  channel.is_known ? MarkChanged(id, channel) : Erase(id);
+}
+
+void Multiplexer::Erase(RelayId id) {
+  Channel& channel = channels_.at(id);
+  if (channel.is_known) AddPart(id, channel, 0).set_closes(true);
   waiting_bytes_ -= channel.waiting;
-  channels_.erase(found);
+  channels_.erase(id);
 }
 
 void Multiplexer::MarkChanged(RelayId id, Channel& channel) {
@@ -76,7 +81,7 @@ std::string Multiplexer::Flush() {
     channel.is_changed = false;
     const size_t prompt = channel.is_prompt() ? channel.waiting : 0;
     if (prompt > 0 || channel.consumed >= kCreditBytesMin) AddPart(id, channel, prompt);
-    QueueForTurn(id, channel);
+    Advance(id, channel);
   }
   changed_.clear();
   SendBulk();
@@ -86,14 +91,19 @@ std::string Multiplexer::Flush() {
   return std::exchange(frames_, {});
 }
 
-void Multiplexer::QueueForTurn(RelayId id, Channel& channel) {
-  if (channel.sendable() > 0 && !std::exchange(channel.awaits_turn, true)) turns_.push_back(id);
+void Multiplexer::Advance(RelayId id, Channel& channel) {
+  if (channel.is_closing && channel.waiting == 0) {
+    Erase(id);
+  } else if (channel.sendable() > 0 && !std::exchange(channel.awaits_turn, true)) {
+    channel.served = std::max(channel.served, fair_share_ - kChannelWindowBytes);
+    turns_.emplace(channel.served, id);
+  }
 }
 
 void Multiplexer::SendBulk() {
   while (!turns_.empty() && bulk_in_transit_ < kTrunkWindowBytes) {
-    const RelayId id = turns_.front();
-    turns_.pop_front();
+    const RelayId id = turns_.begin()->second;
+    turns_.erase(turns_.begin());
     const auto found = channels_.find(id);
     if (found == channels_.end()) continue;
     Channel& channel = found->second;
@@ -103,7 +113,10 @@ void Multiplexer::SendBulk() {
     LOCKD_REACH(kTrunkCarriesBulk);
     AddPart(id, channel, bytes).set_is_bulk(true);
     bulk_in_transit_ += bytes;
-    QueueForTurn(id, channel);
+    // It also advances while only channels that are behind send, or new ones could starve the busy.
+    fair_share_ = std::max(channel.served, fair_share_ + bytes / (2 * turns_.size() + 2));
+    channel.served += bytes;
+    Advance(id, channel);
   }
 }
 
@@ -173,13 +186,15 @@ absl::Status Multiplexer::ReceivePart(pb::ChannelPart& part, std::vector<Arrival
   channel.uncredited += part.data().size();
   if (channel.uncredited > kChannelWindowBytes) return Violation(id, "has exceeded its window");
   channel.in_window -= part.credit();
+  const bool is_wanted = !channel.is_closing;
+  if (!is_wanted) channel.consumed = channel.uncredited;
   if (part.closes()) {
     waiting_bytes_ -= channel.waiting;
     channels_.erase(found);
   } else if (channel.waiting > 0) {
     MarkChanged(id, channel);
   }
-  if (part.opens() || part.closes() || !part.data().empty()) {
+  if (is_wanted && (part.opens() || part.closes() || !part.data().empty())) {
     arrivals->push_back({id, part.opens(), std::move(*part.mutable_data()), part.closes()});
   }
   return absl::OkStatus();
@@ -187,7 +202,7 @@ absl::Status Multiplexer::ReceivePart(pb::ChannelPart& part, std::vector<Arrival
 
 void Multiplexer::Consume(RelayId id, size_t bytes) {
   const auto found = channels_.find(id);
-  if (found == channels_.end()) return;
+  if (found == channels_.end() || found->second.is_closing) return;
   found->second.consumed += bytes;
   if (found->second.consumed >= kCreditBytesMin) MarkChanged(id, found->second);
 }

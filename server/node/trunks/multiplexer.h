@@ -12,18 +12,22 @@
 //   the trunk's   limits the *bulk* bytes in transit, which the channels send in turns. So little is
 //                 ahead of a *prompt* message, such as a renewal, which leaves at once.
 //
+// The turns follow start-time fair queueing: `fair_share_` tracks the bytes that a busy channel has
+// sent, and the channel that is furthest behind goes next. A quiet channel may fall
+// one window behind, so one large reply does not wait for the channels that flood.
+//
 // Threading: pure value.
 #ifndef LOCKD_SERVER_NODE_TRUNKS_MULTIPLEXER_H_
 #define LOCKD_SERVER_NODE_TRUNKS_MULTIPLEXER_H_
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -69,7 +73,8 @@ class Multiplexer {
   void Send(RelayId id, absl::string_view bytes);
   // Records that the caller no longer buffers so many of the bytes that have arrived.
   void Consume(RelayId id, size_t bytes);
-  // Sends the waiting bytes if they are prompt, and discards them otherwise.
+  // The waiting bytes still leave, unless the other end has not learned of the channel. Nothing more
+  // arrives for it.
   void Close(RelayId id);
   // Asks the other end for a frame.
   void Ping() { batch_.set_wants_reply(true); }
@@ -92,6 +97,8 @@ class Multiplexer {
     size_t in_window = 0;   // sent, and not credited yet
     size_t uncredited = 0;  // the same in the other direction
     size_t consumed = 0;    // the part of `uncredited` that may be credited
+    uint64_t served = 0;    // on the scale of `fair_share_`
+    bool is_closing = false;
     bool is_known = false;  // to the other end
     bool is_changed = false;
     bool awaits_turn = false;
@@ -101,8 +108,11 @@ class Multiplexer {
   };
 
   [[nodiscard]] absl::Status ReceivePart(pb::ChannelPart& part, std::vector<Arrival>* arrivals);
+  // Closes the channel if it is closing and nothing waits. Otherwise queues any bulk that it may send.
+  void Advance(RelayId id, Channel& channel);
+  // Discards what waits, and closes the channel now.
+  void Erase(RelayId id);
   void MarkChanged(RelayId id, Channel& channel);
-  void QueueForTurn(RelayId id, Channel& channel);
   void SendBulk();
   // Adds a part with so many of the waiting bytes, and with all credit that is due.
   pb::ChannelPart& AddPart(RelayId id, Channel& channel, size_t bytes);
@@ -114,7 +124,9 @@ class Multiplexer {
   size_t waiting_bytes_max_;
   absl::btree_map<RelayId, Channel> channels_;
   std::vector<RelayId> changed_;  // since the last Flush
-  std::deque<RelayId> turns_;     // the channels that wait for the trunk's window
+  absl::btree_set<std::pair<uint64_t, RelayId>>
+      turns_;  // the channels that wait for the trunk's window, by `served`
+  uint64_t fair_share_ = kChannelWindowBytes;
   std::vector<RelayId> dropped_;
   size_t waiting_bytes_ = 0;
   size_t bulk_in_transit_ = 0;

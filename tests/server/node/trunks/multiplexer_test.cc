@@ -111,7 +111,7 @@ TEST_F(Multiplexers, GetTheTrunksWindowBackFromClosedChannels) {
   EXPECT_EQ(Up().total, 64 * kKiB);
 }
 
-TEST_F(Multiplexers, CloseWithPromptBytesButWithoutBulk) {
+TEST_F(Multiplexers, CloseAChannelAfterItsWaitingBytes) {
   Send(1, 1);
   Send(2, 1);
   Up();
@@ -119,10 +119,46 @@ TEST_F(Multiplexers, CloseWithPromptBytesButWithoutBulk) {
   Send(2, 100 * kKiB);
   Send(3, 100);  // The other end never learns of it.
   for (uint64_t id = 1; id <= 3; ++id) dialer_.Close(RelayId{id});
-  const Delivered up = Up();
-  EXPECT_THAT(up.closed, ElementsAre(1u, 2u));
-  EXPECT_EQ(up.total, 100u);
+  const Delivered first = Up();
+  EXPECT_THAT(first.closed, ElementsAre(1u));
+  acceptor_.Consume(RelayId{2}, first.bytes.at(2));
+  Down();
+  const Delivered second = Up();
+  EXPECT_THAT(second.closed, ElementsAre(2u));
+  EXPECT_EQ(first.total + second.total, 100 + 100 * kKiB);
   EXPECT_EQ(dialer_.waiting_bytes() + dialer_.channel_count() + acceptor_.channel_count(), 0u);
+}
+
+TEST_F(Multiplexers, FinishIfBothEndsCloseWithFullWindows) {
+  Send(1, 500 * kKiB);
+  Up();
+  acceptor_.Send(RelayId{1}, std::string(500 * kKiB, 'y'));
+  Down();
+  dialer_.Close(RelayId{1});
+  acceptor_.Close(RelayId{1});
+  for (int round = 0; round < 10; ++round) EXPECT_EQ(Up().total + Down().total, 0u);
+  EXPECT_EQ(dialer_.channel_count() + acceptor_.channel_count(), 0u);
+}
+
+TEST_F(Multiplexers, SendOneLargeMessageOfAQuietChannelAheadOfAFlood) {
+  const auto round_trip = [this] {
+    const Delivered up = Up();
+    for (const auto& [id, bytes] : up.bytes) acceptor_.Consume(RelayId{id}, bytes);
+    Down();
+    return up;
+  };
+  for (uint64_t id = 1; id <= 30; ++id) Send(id, 500 * kKiB);
+  for (int round = 0; round < 25; ++round) round_trip();
+  Send(99, 64 * kKiB);
+  EXPECT_EQ(round_trip().bytes[99], 64 * kKiB);
+
+  // Nor can a stream of new channels starve the busy ones.
+  size_t served = 0;
+  for (uint64_t id = 100; id < 400;) {
+    for (int each = 0; each < 4; ++each) Send(id++, 64 * kKiB);
+    served += round_trip().bytes[1];
+  }
+  EXPECT_GT(served, 100 * kKiB);
 }
 
 TEST_F(Multiplexers, DropOnlyTheChannelThatHasTooMuchWaiting) {

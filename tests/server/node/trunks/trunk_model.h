@@ -1,6 +1,7 @@
 // Drives two multiplexers through a sequence of choices, and checks them against plain counters:
 //
-//   - Each channel delivers a prefix of what was sent, and all of it unless it is closed.
+//   - Each channel delivers a prefix of what was sent, and all of it unless its receiver closes it
+//     or its sender drops it.
 //   - No receiver buffers more than a window, and the wire carries no more bulk than the trunk's.
 //   - In the end, both ends agree on which channels are open, and nothing waits.
 #ifndef LOCKD_TESTS_SERVER_NODE_TRUNKS_TRUNK_MODEL_H_
@@ -63,6 +64,7 @@ class TrunkModel {
   struct Side {
     Multiplexer multiplexer;
     std::map<RelayId, Stream> open{};
+    std::map<RelayId, size_t> sent_before_close{};
     std::deque<Frame> wire{};  // from this side
     size_t bulk_on_wire = 0;
   };
@@ -83,6 +85,7 @@ class TrunkModel {
       sides_[0].open[RelayId{last_id_}];
     } else if (kind < 4) {
       side.multiplexer.Close(id);
+      if (side.open.contains(id)) side.sent_before_close[id] = side.open[id].sent;
       side.open.erase(id);
     } else if (kind < 16) {
       Send(at, id, 1 + choices.Below(kind < 9 ? 3'000 : 100'000));
@@ -98,6 +101,11 @@ class TrunkModel {
   void Send(size_t at, RelayId id, size_t count) {
     Side& side = sides_[at];
     if (!side.open.contains(id)) return;
+    // At the total limit, a channel that is closing may be dropped without notice.
+    if (side.multiplexer.waiting_bytes() + count >
+        Multiplexer::kFullChannelsMax * kWaitingBytesMax) {
+      side.sent_before_close.clear();
+    }
     side.multiplexer.Send(id, BytesOf(id, side.open[id].sent, count));
     side.open[id].sent += count;
     for (const RelayId dropped : side.multiplexer.TakeDropped()) side.open.erase(dropped);
@@ -147,7 +155,11 @@ class TrunkModel {
       LOCKD_CHECK(arrival.data == BytesOf(arrival.channel, stream.received, arrival.data.size()));
       stream.received += arrival.data.size();
       LOCKD_CHECK(stream.received - stream.consumed <= Multiplexer::kChannelWindowBytes);
-      if (arrival.closes) receiver.open.erase(arrival.channel);
+      if (!arrival.closes) continue;
+      const auto closed = sender.sent_before_close.find(arrival.channel);
+      LOCKD_CHECK(closed == sender.sent_before_close.end() || closed->second == stream.received,
+                  "a close has overtaken bytes");
+      receiver.open.erase(arrival.channel);
     }
     return true;
   }
