@@ -471,7 +471,7 @@ class Operator(HostsTest):
         for node in self.members:
             self.paste("backups", "enable --now lockd\n", node)
         self.wait_for_voters(3)
-        self.desk.run(re.search(r"lockctl unlock .*", report)[0])
+        self.desk.run(self.block("backups", "--through-token").replace(" N", re.search(r"--through-token( \d+)", report)[1]))
         self.assertGreater(self.take_token(), int(self.token))
         self.assertIn("rescuer", self.desk.run("lockctl policy get"))
 
