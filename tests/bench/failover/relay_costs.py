@@ -30,7 +30,7 @@ def measure(scope: unittest.TestCase, programs: Path, lockbench: Path, seconds: 
     """Returns for each case: cycles a second, median acquire, and CPU time for a cycle in the leader and the followers."""
     import nodes
     nodes.BIN = programs
-    cluster = nodes.SecureCluster(scope, 3, "--audit=", "--segment-bytes=4MiB")
+    cluster = nodes.SecureCluster(scope, 3, "--segment-bytes=4MiB")
     ports = [endpoint.split(":")[1] for endpoint in cluster.endpoints]
     rules = "".join(f"meta skgid {FIRST_GROUP + node} tcp dport != {port} reject with tcp reset; " for node, port in enumerate(ports))
     subprocess.run(["nft", f"table ip wall {{ chain c {{ type filter hook output priority 0; {rules}}}; }}"], check=True)

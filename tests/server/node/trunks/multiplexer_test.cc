@@ -158,7 +158,7 @@ TEST_F(Multiplexers, SendOneLargeMessageOfAQuietChannelAheadOfAFlood) {
     for (int each = 0; each < 4; ++each) Send(id++, 64 * kKiB);
     served += round_trip().bytes[1];
   }
-  EXPECT_GT(served, 100 * kKiB);
+  EXPECT_GT(served, Multiplexer::kSliceBytesMax);
 }
 
 TEST_F(Multiplexers, DropOnlyTheChannelThatHasTooMuchWaiting) {
