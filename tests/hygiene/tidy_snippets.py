@@ -42,7 +42,7 @@ SNIPPETS = {
         ("bad", include("server/node/node.cc", '"consensus/storage/log_store.h"')),
         ("bad", include("server/node/node.cc", "<spdlog/spdlog.h>")),
         ("good", include("server/node/clients/clients.cc", '"server/node/peers/peers.h"')),
-        ("bad", include("server/node/clients/clients.cc", '"server/node/peers/dial_policy.h"')),
+        ("bad", include("server/node/clients/clients.cc", '"server/node/peers/address_book.h"')),
         ("bad", include("server/node/peers/peers.cc", '"server/node/clients/clients.h"')),
         ("bad", include("server/node/context.h", '"server/node/peers/peers.h"')),
         ("good", include("server/net/listener.cc", "<spdlog/spdlog.h>", "<boost/asio/ip/tcp.hpp>")),

@@ -72,7 +72,7 @@ TEST(Opcode, EachKindHasADirectionAndAName) {
         << number;
     named += known ? 1 : 0;
   }
-  EXPECT_EQ(named, 51);
+  EXPECT_EQ(named, 53);
 }
 
 TEST(Frame, CrossingTheGreatestRequestIdSkipsZero) {
