@@ -34,7 +34,7 @@ def measure(scope: unittest.TestCase, programs: Path, lockbench: Path, seconds: 
     ports = [endpoint.split(":")[1] for endpoint in cluster.endpoints]
     rules = "".join(f"meta skgid {FIRST_GROUP + node} tcp dport != {port} reject with tcp reset; " for node, port in enumerate(ports))
     subprocess.run(["nft", f"table ip wall {{ chain c {{ type filter hook output priority 0; {rules}}}; }}"], check=True)
-    scope.addCleanup(subprocess.run, ["nft", "delete table ip wall"], check=True)
+    scope.addCleanup(subprocess.check_call, ["nft", "delete table ip wall"])
     order = [(cluster.leader() + step) % 3 for step in range(3)]
 
     def sample() -> list[float]:
