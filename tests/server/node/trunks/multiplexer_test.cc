@@ -142,7 +142,7 @@ TEST_F(Multiplexers, FinishIfBothEndsCloseWithFullWindows) {
 
 TEST_F(Multiplexers, SendOneLargeMessageOfAQuietChannelAheadOfAFlood) {
   const auto round_trip = [this] {
-    const Delivered up = Up();
+    Delivered up = Up();
     for (const auto& [id, bytes] : up.bytes) acceptor_.Consume(RelayId{id}, bytes);
     Down();
     return up;
