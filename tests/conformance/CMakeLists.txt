@@ -26,7 +26,7 @@ add_test(NAME conformance/cpp_acquire WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_D
   COMMAND ./run.py --partial blocking --partial async
     "blocking='$<TARGET_FILE:conformance_cpp_blocking>' acquire" "async='$<TARGET_FILE:conformance_cpp_blocking>' async")
 set_tests_properties(conformance/clients PROPERTIES PROCESSORS 2)
-set_tests_properties(conformance/clients conformance/cpp_acquire PROPERTIES LABELS e2e-slow TIMEOUT 600
+set_tests_properties(conformance/clients conformance/cpp_acquire PROPERTIES LABELS e2e-slow
   ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;LOCKD_BIN=$<TARGET_FILE_DIR:lockd>")
 
 lockd_python_test(end_table hygiene)
@@ -38,3 +38,7 @@ lockd_python_test(spares e2e-slow --partial lockctl "cpp='$<TARGET_FILE:conforma
   "python='${adapters}/python_blocking.py'" "lockctl='${adapters}/lockctl.py'"
   NEEDS namespaces ip nft ss setpriv prlimit USES conformance_cpp_blocking lockctl)
 lockd_python_test(certificate_life_cycle e2e-slow USES conformance_cpp_blocking lockbench)
+
+# Each of these starts as many scenarios as the processors allow, so they take turns.
+set_tests_properties(conformance/clients conformance/cpp_acquire conformance/broken_adapters conformance/spares PROPERTIES
+  RESOURCE_LOCK conformance TIMEOUT 1200)

@@ -52,7 +52,7 @@ function(lockd_script_test name label)
   lockd_require(can_run ${name} ${label} ${arg_NEEDS})
   if(can_run)
     add_test(NAME ${name} COMMAND ${arg_UNPARSED_ARGUMENTS})
-    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 300 SKIP_REGULAR_EXPRESSION "\nOK \\(skipped=")
+    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 600 SKIP_REGULAR_EXPRESSION "\nOK \\(skipped=")
   endif()
 endfunction()
 

@@ -11,10 +11,12 @@ from dataclasses import dataclass
 from .adapter import Adapter
 from .clusters import Cluster
 from .scenario import ClusterFactory, Group, Run, Scenario
-from .verdicts import Inconclusive, Rule, Violation
+from .verdicts import Inconclusive, Rule, Violation, poll
 
 _ATTEMPTS = 3
 _START_INTERVAL = 0.4  # For each adapter, but a second at least. Spreads the CPU time of starting processes.
+_START_DELAY_MAX = 10.0  # on a busy machine; other programs may be the cause
+_PROBE_TIME = 0.03  # CPU seconds
 
 
 class Status(enum.Enum):
@@ -58,6 +60,7 @@ class Suite:
         with ThreadPoolExecutor(running_max or len(jobs)) as threads:
             futures = []
             for job in jobs:
+                poll(_has_idle_processor, _START_DELAY_MAX)
                 futures.append(threads.submit(self._run_job, job))
                 time.sleep(max(1.0, start_interval * len(job.subjects)))
         return [result for future in futures for result in future.result()]
@@ -66,9 +69,11 @@ class Suite:
         results = {name: Result(job.scenario.name, name, Status.NOT_APPLICABLE, f"lacks {', '.join(sorted(lacks))}")
                    for name in job.subjects if (lacks := job.scenario.needs & self.adapters[name].unsupported)}
         pending = [name for name in job.subjects if name not in results]
-        for _ in range(_ATTEMPTS):
+        for attempt in range(_ATTEMPTS):
             if not pending:
                 break
+            if attempt > 0:
+                poll(_has_idle_processor)
             results.update(zip(pending, self._attempt(job, pending)))
             pending = [name for name in pending if results[name].status is Status.INCONCLUSIVE]
             for name in pending:
@@ -125,6 +130,15 @@ class Suite:
                     request.abandon()
             group.leave()
             scope.doCleanups()
+
+
+def _has_idle_processor() -> bool:
+    """Returns whether a busy loop gets at least half a processor. Programs of lower priority do not prevent that."""
+    deadline, enough = time.monotonic() + 2 * _PROBE_TIME, time.thread_time() + _PROBE_TIME
+    while time.monotonic() < deadline:
+        if time.thread_time() >= enough:
+            return True
+    return False
 
 
 def _start_adapter(scope: unittest.TestCase, name: str, command: Sequence[str]) -> Adapter:

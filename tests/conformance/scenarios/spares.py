@@ -13,7 +13,6 @@ from runner.verdicts import Rule, Violation, poll
 _HOLDERS = 20  # of each adapter; their 40 spares are within the limit of one process
 _HANDSHAKES_MAX = 2
 _SESSION_AGE_MIN = 3.0  # A younger session may have its spares, but not yet know the members.
-_SPARES_TIMEOUT = 5.0  # further time for a slow machine
 _OUTAGE_TOLERATED = 1.0  # An election takes less. If a stalled node does not answer a spare, the client dials again.
 
 
@@ -39,7 +38,7 @@ def count_handshakes(cluster: Cluster, holders: int, harm: Callable[[Cluster, in
         return [int(cluster.metric(node, metric)) for node in nodes]
 
     time.sleep(_SESSION_AGE_MIN)
-    poll(lambda: min(read("spare_connections", followers())) >= holders, _SPARES_TIMEOUT)
+    poll(lambda: min(read("spare_connections", followers())) >= holders)
     survivors = followers()
     spares, before = read("spare_connections", survivors), sum(read("tls_handshakes_total", survivors))
     harm(cluster, *{0, 1, 2} - survivors)
