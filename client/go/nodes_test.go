@@ -25,6 +25,10 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	if len(os.Args) == 2 && os.Args[1] == "pool-adapter" {
+		servePool()
+		return
+	}
 	for _, entry := range os.Environ() {
 		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "LOCKD_") {
 			os.Unsetenv(name)

@@ -1,6 +1,9 @@
 package lockd
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestProcessHas64SparesAndGivesThemToHoldersFirst(t *testing.T) {
 	totals := new(spareTotals)
@@ -29,7 +32,7 @@ func TestLackOfDescriptorsCostsAllSparesForAMinute(t *testing.T) {
 	totals := new(spareTotals)
 	holder, other := spareBudget{totals: totals}, spareBudget{totals: totals}
 	other.onShortage(0)
-	if during, after := holder.ask(2, true, 59*second), holder.ask(2, true, 60*second); during != 0 || after != 2 {
+	if during, after := holder.ask(2, true, 59*time.Second), holder.ask(2, true, 60*time.Second); during != 0 || after != 2 {
 		t.Error("the holder has got", during, "spares, and then", after)
 	}
 }

@@ -68,6 +68,7 @@ compile tests "$libraries" client/java/src/test/java/lockd/*.java
 mapfile -t tests < <(basename -s .java client/java/src/test/java/lockd/*Test.java)
 libraries+=:$PWD/$out/tests
 (cd client/java && java "${short[@]}" -cp "$libraries" org.junit.runner.JUnitCore "${tests[@]/#/lockd.}")
+tests/client/pool/cases_test.py java java "${short[@]}" -cp "$libraries" lockd.PoolAdapter
 
 programs=(Programs)
 if [[ $mode == --full ]]; then programs+=(Packages); fi

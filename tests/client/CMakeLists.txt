@@ -2,7 +2,7 @@ lockd_test(client_test LABEL unit
   SOURCES api/lock_tree_test.cc parts_test.cc calls/cluster_id_probe_test.cc calls/watch_progress_test.cc session/session_harness.cc session/session_acquire_test.cc session/session_hostile_test.cc
           session/session_lease_test.cc session/session_link_test.cc session/operations/session_marks_test.cc session/operations/session_convert_test.cc session/operations/session_ticket_test.cc session/session_reconnect_test.cc api/fence_gate_test.cc
           session/operations/acquire_spec_test.cc session/link/connection_pool_test.cc session/link/members_test.cc session/operations/session_values_test.cc session/link/endpoint_errors_test.cc
-          net/client_tls_test.cc net/dial_queue_test.cc net/spare_budget_test.cc session/link/spares_test.cc session/link/session_distance_test.cc session/link/session_relay_test.cc session/operations/session_open_test.cc
+          net/client_tls_test.cc net/dial_queue_test.cc net/spare_budget_test.cc session/link/session_distance_test.cc session/link/session_relay_test.cc session/operations/session_open_test.cc
   DEPS lockd_certificates lockd_client lockd_proto lockd_session_fsm)
 
 # The client and real nodes, without sockets and real time: the session machine, and the test kit for users.

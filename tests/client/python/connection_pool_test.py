@@ -1,9 +1,9 @@
-"""How the core finds the cluster and keeps spares, with scripted nodes and simulated time."""
+"""When the core searches, and what it does with the connection that it finds. tests/client/pool tests the search."""
 import itertools
 import unittest
 
 import lockd
-from core_fixture import FROZEN, QUEUED, TTL, CoreTestCase, members, polled, relay
+from core_fixture import FROZEN, QUEUED, TTL, CoreTestCase, polled, relay
 from fake_node import HANG_UP, REPLIES, SILENT, hello
 from lockd import lock_pb2 as pb
 from lockd.core import wire
@@ -11,8 +11,6 @@ from lockd.core.operations import Acquire, Call, Release
 
 
 class ConnectionPoolTest(CoreTestCase):
-    # ---- Kept connections
-
     def elect(self, leader: str) -> None:
         self.nodes = {host: polled(host, leader) for host in "abc"}
 
@@ -24,55 +22,6 @@ class ConnectionPoolTest(CoreTestCase):
         self.requests.clear()
         return hold
 
-    def test_an_outage_costs_only_the_dials_to_a_majority(self) -> None:
-        hold = self.hold_at_a()
-        self.elect("")
-        self.push(wire.NOT_LEADER, pb.NotLeader())
-        self.run_for(8)
-        self.elect("b")
-        self.run_for(TTL)
-        self.assertEqual((self.dialed(), list(self.links.values()), hold.loss), (["b"], ["b"], ""))
-
-    def test_without_the_member_list_two_nodes_are_no_majority(self) -> None:
-        self.start("balancer")
-        self.backends = itertools.cycle("abc")
-        self.nodes = {"a": polled("a"), "b": polled("b"), "c": polled("c", "c")}
-        self.acquire(2)
-        self.assertEqual(len(self.sent(wire.OPEN, "c")), 1)
-
-    def test_an_outdated_list_of_one_member_is_no_majority(self) -> None:
-        self.start("a,b,c")
-        self.nodes = {"a": polled("a", "a") | members("a")}
-        self.acquire(1)
-        self.elect("b")
-        self.nodes["a"] = polled("a")
-        self.push(wire.NOT_LEADER, pb.NotLeader())
-        self.run_for(1)
-        self.assertEqual(self.attached(), ["b"])
-
-    def test_followers_whose_relays_fail_do_not_keep_a_balancer_from_being_dialed(self) -> None:
-        self.hold_at_a("balancer")
-        self.backends, self.nodes = iter("bca"), {host: polled(host, "a") for host in "abc"}
-        for script in self.nodes.values():
-            script[wire.HELLO].leader.client_address = b"hidden"
-        self.nodes["hidden"], self.firewalled = {}, {"hidden"}
-        self.machine.pool.book.set_members([pb.MemberRecord(node_id=ord(host)) for host in "abc"], self.now)
-        for host in "bc":
-            self.nodes[host][wire.ATTACH] = pb.Error(code=pb.ERROR_CODE_UNAVAILABLE, leader=self.nodes[host][wire.HELLO].leader)
-        self.break_links()
-        self.run_for(4)
-        self.assertEqual(self.attached()[-1], "a")
-
-    def test_a_proxy_that_accepts_a_dial_in_vain_costs_two_seconds(self) -> None:
-        self.nodes["a"] = script = polled("a", "a") | members("a")
-        self.acquire(1)
-        self.nodes["a"] = FROZEN
-        self.break_links()
-        self.run_for(1.5)
-        self.nodes["a"] = script
-        self.run_for(0.6)
-        self.assertEqual((self.attached(), self.dialed()), (["a"], ["a"] * 3))
-
     def test_a_denial_is_believed_although_each_relay_has_to_wait(self) -> None:
         self.hold_at_a("a,b")
         self.nodes["a"] = FROZEN
@@ -80,21 +29,6 @@ class ConnectionPoolTest(CoreTestCase):
             self.nodes[host][wire.ATTACH] = pb.Error(code=pb.ERROR_CODE_PERMISSION_DENIED)
         self.run_for(5)
         self.assertEqual((len(self.attached()), self.machine.has_session()), (2, False))
-
-    def test_a_balancer_is_dialed_ever_more_rarely_while_it_leads_to_the_same_node(self) -> None:
-        self.hold_at_a("balancer")
-        self.nodes = {"a": polled("a")}
-        self.push(wire.NOT_LEADER, pb.NotLeader())
-        self.run_for(8)
-        self.assertIn(self.dialed().count("a"), range(5, 11))
-        self.assertEqual(list(self.links.values()).count("a"), 1)
-
-    def test_a_kept_connection_that_falls_silent_is_replaced(self) -> None:
-        self.hold_at_a()
-        self.nodes = {"a": {wire.HELLO: lambda request: None if request.magic else SILENT}}
-        self.push(wire.NOT_LEADER, pb.NotLeader())
-        self.run_for(1.6)
-        self.assertEqual((len(self.sent(wire.ATTACH)), self.dialed().count("a"), len(self.links)), (1, 1, 1))
 
     def test_a_kept_connection_forgets_its_earlier_requests(self) -> None:
         hold = self.hold_at_a()
@@ -116,31 +50,6 @@ class ConnectionPoolTest(CoreTestCase):
             self.push(wire.NOT_LEADER, pb.NotLeader())
             self.run_for(2 * TTL)
             self.assertEqual((self.dialed().count("a"), hold.loss), (dials, ""))
-
-    def test_a_direct_client_waits_for_a_new_leader_before_it_takes_a_relay(self) -> None:
-        for hello_time, firewalled, seconds, chosen in ((0.1, "", 0.11, "b"), (1.9, "", 1.91, "b"), (10, "", 2.01, "a"),
-                                                        (0, "b", 0.27, "a")):
-            self.hold_at_a()
-            self.elect("b")
-            self.hello_times["b"], self.firewalled = hello_time, set(firewalled)
-            self.push(wire.NOT_LEADER, pb.NotLeader(leader={"client_address": b"b"}))
-            self.run_for(seconds - 0.04)
-            self.assertEqual(self.attached(), [])
-            self.run_for(0.04)
-            self.assertEqual((self.attached(), self.dialed().count("a")), ([chosen], 0))
-            self.hello_times, self.firewalled = {}, set()
-            self.run_for(10)
-            self.assertEqual(list(self.links.values()), ["b"])
-
-    def test_a_relay_that_has_failed_lets_the_other_addresses_have_a_turn(self) -> None:
-        self.start("b")
-        self.elect("a")
-        self.nodes["b"][wire.OPEN] = pb.Error(code=pb.ERROR_CODE_UNAVAILABLE)
-        self.hello_times["a"] = 0.2
-        self.assertTrue(self.acquire(0.6).token)
-        self.assertEqual(len(self.sent(wire.OPEN, "b")), 1)
-
-    # ---- Finding the leader
 
     def test_a_watch_leaves_a_leader_that_is_stopped_or_cut_off(self) -> None:
         cut_off = {wire.HELLO: HANG_UP, wire.WATCH: pb.WatchReply(), wire.STATUS: pb.StatusReply(leader_id=0)}
@@ -170,11 +79,6 @@ class ConnectionPoolTest(CoreTestCase):
             hold = self.acquire(6 * TTL, wait=0)
             self.assertEqual((hold.token, hold.loss, len(self.sent(wire.HELLO))), (42, "", 1))
 
-    def test_a_frozen_follower_hardly_delays_the_first_lock(self) -> None:
-        self.start("c,b,a")
-        self.nodes |= {"b": {wire.HELLO: hello(leader="a")}, "c": {wire.HELLO: SILENT}}
-        self.assertTrue(self.acquire(0.11).token)
-
     def test_a_follower_relays_until_the_leader_is_reachable_again(self) -> None:
         self.start("a,b", grace=3)
         self.nodes["b"] = {wire.HELLO: lambda request: hello(leader="a", features=request.features)}
@@ -186,60 +90,6 @@ class ConnectionPoolTest(CoreTestCase):
         self.run_for(30)
         self.assertEqual((hold.loss, list(self.links.values())), ("", ["a"]))
 
-    def test_a_holder_tries_a_balancer_eight_times_in_three_seconds(self) -> None:
-        for first in "ab":
-            self.start("balancer")
-            self.nodes = {"a": members("x", "y", "z"), "b": relay("x") | members("x", "y", "z")}
-            self.nodes |= dict.fromkeys(("frozen", "x", "y", "z"), FROZEN)
-            self.firewalled = set("xyz")
-            self.backends = iter([first, *["frozen"] * 7, "b"])
-            hold = self.acquire(0.1)
-            self.break_links()
-            self.run_for(3)
-            self.assertEqual(self.attached(), ["b"])
-            self.assertLessEqual(self.links_max, 3 + 3 * 2)
-            self.run_for(6 * TTL)
-            self.assertEqual((hold.loss, len(self.sent(wire.ATTACH, "b"))), ("", 1))
-
-    def test_the_first_contact_redials_a_silent_endpoint(self) -> None:
-        self.start("balancer")
-        self.nodes["frozen"], self.backends = FROZEN, iter([*["frozen"] * 3, "a"])
-        self.assertTrue(self.acquire(0.8).token)
-        self.assertEqual(list(self.links.values()), ["a"])
-
-    def test_the_first_contact_prefers_the_leader(self) -> None:
-        for endpoints in ("a,b,c", "b,a,c", "b,c,a"):
-            self.start(endpoints)
-            self.nodes |= {"b": relay("a"), "c": relay("a")}
-            self.assertTrue(self.acquire().token)
-            self.assertEqual(list(self.links.values()), ["a"])
-
-    def test_a_silent_cluster_gets_few_dials(self) -> None:
-        self.start("a,b,c")
-        self.nodes["a"] |= members("x", "y", "z")
-        self.acquire()
-        self.nodes = dict.fromkeys("abcxyz", FROZEN)
-        self.acquire(60)
-        dials = [len(self.sent(wire.HELLO, host)) for host in self.nodes]
-        self.assertEqual(self.links_max, 1 + 6 * 2, "the silent link stays open beside two dials of each address")
-        self.assertTrue(min(dials) > 5 and sum(dials) < 220, dials)
-
-    def test_a_busy_node_may_take_seconds_for_a_hello(self) -> None:
-        self.acquire()
-        self.round_trip = 1.5
-        self.break_links()
-        self.run_for(4.6)
-        self.assertEqual((len(self.sent(wire.ATTACH)), len(self.links)), (1, 1))
-
-    def test_a_distant_holder_passes_frozen_nodes_behind_a_balancer(self) -> None:
-        self.start("balancer")
-        self.round_trip, self.nodes["frozen"], self.backends = 0.5, FROZEN, itertools.repeat("a")
-        self.acquire(3)
-        self.backends = itertools.chain(["frozen"] * 2, self.backends)
-        self.break_links()
-        self.run_for(3.6)  # A dial that has connected gets three round trips before the next one.
-        self.assertEqual(len(self.sent(wire.ATTACH)), 1)
-
     def test_one_slow_hello_does_not_slow_down_the_next_search(self) -> None:
         self.start("balancer")
         self.hello_times, self.nodes["frozen"], self.backends = {"a": 2}, FROZEN, itertools.repeat("a")
@@ -248,23 +98,6 @@ class ConnectionPoolTest(CoreTestCase):
         self.break_links()
         self.run_for(3)
         self.assertEqual(len(self.sent(wire.ATTACH)), 1)
-
-    def test_a_holder_finds_the_members_if_its_only_endpoint_freezes(self) -> None:
-        self.nodes["a"] |= members("a", "b")
-        hold = self.acquire()
-        self.nodes = {"a": FROZEN, "b": members("b", "")}
-        self.run_for(TTL)
-        self.nodes["b"] = members("b", "c")
-        self.run_for(60)
-        self.nodes = {"a": FROZEN, "b": FROZEN, "c": {}}
-        self.run_for(TTL)
-        self.assertEqual((hold.loss, list(self.links.values()), len(self.sent(wire.STATUS, "b"))), ("", ["c"], 2))
-
-    def test_a_near_relay_that_does_not_work_does_not_hide_a_distant_leader(self) -> None:
-        self.start("b")
-        self.nodes = {"a": {}, "b": relay("a") | {wire.OPEN: HANG_UP}}
-        self.hello_times = {"a": 0.6}
-        self.assertTrue(self.acquire(5).token)
 
     def test_a_silent_relay_is_left_for_its_leader(self) -> None:
         for ignored in (wire.ATTACH, wire.KEEP_ALIVE):
@@ -291,13 +124,6 @@ class ConnectionPoolTest(CoreTestCase):
         self.grant(1)
         self.assertEqual((waiter.token, request.token, read.is_done, read.failure), (43, 42, True, None))
         self.assertEqual((self.sent(wire.ACQUIRE), self.sent(wire.CANCEL)), (self.sent(wire.ACQUIRE, "b")[1:], []))
-
-    def test_a_relayed_client_moves_only_to_the_leader_and_tries_ever_more_rarely(self) -> None:
-        self.start("b")
-        self.nodes = {"a": relay("a"), "b": relay("a")}
-        self.acquire(120)
-        self.assertEqual((self.sent(wire.ATTACH), list(self.links.values())), ([], ["b"]))
-        self.assertIn(len(self.sent(wire.HELLO)), range(7, 14))
 
     def test_three_seconds_of_silence_cost_no_lock_at_any_phase(self) -> None:
         for phase, script in itertools.product(range(35), ({}, relay("x"))):
@@ -355,19 +181,6 @@ class ConnectionPoolTest(CoreTestCase):
             self.assert_fails(self.acquire(6 * TTL, wait=5 * TTL), lockd.Unavailable, "b:7420: .*another cluster")
             self.assertEqual({opcode for host, opcode, _ in self.requests if host == "b"}, {wire.HELLO})
             self.assertEqual(sum("skipping b:7420" in each for each in self.machine.outputs.warnings), 1)
-
-    def test_a_second_cluster_may_reply_a_quarter_of_a_second_later(self) -> None:
-        self.start("a,b")
-        self.nodes["b"], self.hello_times = {wire.HELLO: hello(cluster_id=6)}, {"b": 0.25}
-        self.assert_fails(self.acquire(1), lockd.Refused, "2 clusters")
-
-    def test_endpoints_that_were_all_down_are_compared_when_they_come_up(self) -> None:
-        self.start("a,b")
-        self.nodes.clear()
-        waiter = self.acquire(3)
-        self.nodes = {"a": {}, "b": {wire.HELLO: hello(cluster_id=6)}}
-        self.run_for(1)
-        self.assert_fails(waiter, lockd.Refused, "cluster 5: a:7420; cluster 6: b:7420")
 
 
 unittest.main()

@@ -52,7 +52,6 @@ class CoreTestCase(unittest.TestCase):
         self.now, self.round_trip, self.commit_time = 0.0, 0.001, 0.0
         self.nodes: dict[str, dict[int, Any]] = {"a": {}}
         self.links: dict[int, str] = {}
-        self.links_max = 0
         self.hello_times: dict[str, float] = {}  # by host, beyond the round trips
         self.firewalled: set[str] = set()  # These hosts drop new connections.
         self.backends: Iterator[str] = iter(())
@@ -77,7 +76,6 @@ class CoreTestCase(unittest.TestCase):
             for link in outputs.close:
                 del self.links[link]
             outputs.dial, outputs.send, outputs.close = [], [], []
-            self.links_max = max(self.links_max, len(self.links))
             if self.now >= end:
                 return
             self.now = max(self.now, min(wake_at, end, self.in_flight[0][0] if self.in_flight else NEVER))
