@@ -91,7 +91,8 @@ func (b *addressBook) learn(node namedNode, now time.Duration) *address {
 		}
 	}
 	a := &address{endpoint: endpoint, node: node.GetNodeId(), dialAt: never, lostAt: now}
-	if b.learned = append(b.learned, a); len(b.learned) > learnedMax {
+	b.learned = append(b.learned, a)
+	if len(b.learned) > learnedMax {
 		b.learned = b.learned[1:]
 	}
 	return a
@@ -107,7 +108,8 @@ func (b *addressBook) setMembers(members []*pb.MemberRecord, now time.Duration) 
 	}
 	b.learned = filter(b.learned, func(a *address) bool { return owners[a] != nil || a == b.leader })
 	for _, a := range b.all() {
-		if a.isOwn = len(owners[a]) == 1; a.isOwn {
+		a.isOwn = len(owners[a]) == 1
+		if a.isOwn {
 			a.node = owners[a][0]
 		}
 	}

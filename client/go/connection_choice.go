@@ -45,7 +45,8 @@ func (c *connectionChoice) relayAt(relay *link, leader *address, links []*link, 
 	})
 	var wait time.Duration
 	if leader != relay.address && (hasAccepted || c.isDirect) {
-		if wait = step + 3*roundTrip; hasAccepted {
+		wait = step + 3*roundTrip
+		if hasAccepted {
 			wait = max(wait, patience)
 		}
 	}

@@ -79,7 +79,8 @@ func (p *connectionPool) step(now time.Duration) (found *link, err error) {
 	}
 	answered := filter(p.links, func(l *link) bool { return l.state == stateAnswered })
 	if len(answered) > 0 && p.probe.clusterID == 0 {
-		if p.dueAt, err = p.probe.compare(answered, p.links, now); p.probe.clusterID == 0 {
+		p.dueAt, err = p.probe.compare(answered, p.links, now)
+		if p.probe.clusterID == 0 {
 			return nil, err
 		}
 	}
@@ -98,7 +99,8 @@ func (p *connectionPool) step(now time.Duration) (found *link, err error) {
 	p.sendPolls(now)
 	p.dueAt = p.startDials(now)
 	for _, l := range p.links {
-		if p.dueAt = min(p.dueAt, l.dueAt); now < l.overdueAt {
+		p.dueAt = min(p.dueAt, l.dueAt)
+		if now < l.overdueAt {
 			p.dueAt = min(p.dueAt, l.overdueAt)
 		}
 	}
@@ -111,8 +113,9 @@ func (p *connectionPool) isSearching() bool { return p.mode == modeSearching }
 
 // search begins a search, or continues it. If hint is nil, a relay's leader comes first.
 func (p *connectionPool) search(hint *pb.LeaderHint, now time.Duration) {
+	p.dueAt = now
 	leader := p.book.learn(hint, now)
-	if p.dueAt = now; p.isSearching() {
+	if p.isSearching() {
 		if leader != nil {
 			p.searchPlan.onLeaderNamed(leader, hint.NodeId, p.roundTrip, now)
 		}
@@ -188,7 +191,8 @@ func (p *connectionPool) forgetCluster(now time.Duration) {
 // onServed records that a leader has served a request.
 func (p *connectionPool) onServed() {
 	p.searchPlan.onServed()
-	if p.probe.followAt = never; len(p.book.errors) > 0 {
+	p.probe.followAt = never
+	if len(p.book.errors) > 0 {
 		p.book.errors = map[string]string{}
 	}
 }
@@ -241,7 +245,8 @@ func (p *connectionPool) startDials(now time.Duration) time.Duration {
 	addresses := p.book.all() // The first dials may complete a majority.
 	sort.SliceStable(addresses, func(i, j int) bool { return addresses[i].dialAt < addresses[j].dialAt })
 	for _, a := range addresses {
-		if isNew := a.dialAt == never; isNew && p.isSearching() {
+		isNew := a.dialAt == never
+		if isNew && p.isSearching() {
 			a.dialAt = now + step
 		} else if isNew {
 			a.dialAt = p.sparePlan.nextDialAt(a, now)
@@ -265,13 +270,15 @@ func (p *connectionPool) dial(a *address, now time.Duration) {
 		longDialsMax = 2 // Behind a balancer, the first dial may reach a frozen node, and the second a busy one.
 	}
 	openDials := filter(p.links, func(each *link) bool { return each.address == a && each.hello == nil })
-	if l.isShort = len(openDials) >= longDialsMax; l.isShort {
+	l.isShort = len(openDials) >= longDialsMax
+	if l.isShort {
 		// A new dial notices the end of a silence sooner than TCP's retransmission.
 		l.dueAt = now + max(max(step, p.limit(l)/2), 2*p.roundTrip)
 	} else {
 		l.dueAt = now + p.limit(l) + 3*p.roundTrip
 	}
-	if l.overdueAt = now; p.mayBePaused() && len(openDials) == 0 { // A dead host must not stay present.
+	l.overdueAt = now
+	if p.mayBePaused() && len(openDials) == 0 { // A dead host must not stay present.
 		l.overdueAt += step
 	}
 	p.links = append(p.links, l)
@@ -301,9 +308,11 @@ func (p *connectionPool) onConnected(l *link, now time.Duration) {
 		pause = clamp(2*p.choice.leaderPatience, step, leaderPatienceMax)
 	}
 	l.address.dialAt = max(l.address.dialAt, l.since+pause+3*p.roundTrip)
-	if l.overdueAt = l.since + overdue + 3*p.roundTrip; p.mayBePaused() {
-		l.overdueAt = l.since + pause + 3*p.roundTrip
+	patience := overdue
+	if p.mayBePaused() {
+		patience = pause
 	}
+	l.overdueAt = l.since + patience + 3*p.roundTrip
 }
 
 // mayBePaused reports whether a spare is silent. It is dead, or its node is paused. In a pause, a
@@ -431,7 +440,8 @@ func (p *connectionPool) keep(spare *link, pollAt time.Duration) {
 
 func (p *connectionPool) onFailure(l *link, reason string, failure dialFailure, now time.Duration) {
 	p.close(l)
-	if p.dueAt = now; p.isSearching() {
+	p.dueAt = now
+	if p.isSearching() {
 		p.book.errors[l.address.endpoint], l.address.failure = reason, failure
 		p.searchPlan.onFailure(l.address, now)
 	} else {

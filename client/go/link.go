@@ -81,7 +81,8 @@ func (l *link) onPolled(patience, now time.Duration) {
 }
 
 func (l *link) onHello(hello *pb.ServerHello, now time.Duration) {
-	if l.isReused = l.hello != nil; !l.isReused {
+	l.isReused = l.hello != nil
+	if !l.isReused {
 		l.address.node, l.roundTrip = hello.NodeId, min((now-l.dialedAt)/2, roundTripMax)
 	}
 	l.hello, l.node, l.answeredAt = hello, hello.NodeId, now

@@ -77,7 +77,8 @@ func (r *resolver) query(host string) *hostQuery {
 		sort.Strings(ips) // Name servers rotate them.
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if q.err = err; err == nil {
+		q.err = err
+		if err == nil {
 			q.ips = ips
 		}
 	}()

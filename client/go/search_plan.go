@@ -35,7 +35,8 @@ func (s *searchPlan) begin(used *link, isFirst bool, now time.Duration) time.Dur
 	}
 	// A crowd spreads over the nodes. The address that has just failed comes last.
 	s.random.Shuffle(len(endpoints), func(i, j int) { endpoints[i], endpoints[j] = endpoints[j], endpoints[i] })
-	sort.SliceStable(endpoints, func(_, j int) bool { return used != nil && endpoints[j] == used.address })
+	isLast := func(i int) bool { return used != nil && endpoints[i] == used.address }
+	sort.SliceStable(endpoints, func(i, j int) bool { return !isLast(i) && isLast(j) })
 	for _, a := range book.all() {
 		a.failure = failureNone
 		a.isTried = some(*s.links, func(l *link) bool { return l.hello != nil && l.node == a.node })
