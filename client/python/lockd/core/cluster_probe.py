@@ -23,9 +23,7 @@ class ClusterProbe:
     def compare(self, answered: list[Link], dials: list[Link], now: float) -> float:
         """Sets the cluster id once the other endpoints have had their time. Returns the end of that time."""
         heard = {link.address for link in answered}
-        # Clients with the same endpoints cannot find majorities in two clusters, so the rest matters less.
-        grace = timers.STRAGGLER_TIMEOUT * (0.5 if 2 * len(heard) > len(self._book.endpoints) else 1.5)
-        ends_at = min(link.heard_at + max(grace, link.heard_at - link.since) for link in answered)
+        ends_at = min(link.heard_at + max(timers.STRAGGLER_TIMEOUT, link.heard_at - link.since) for link in answered)
         if now < ends_at and any(dial.address not in heard for dial in dials):
             return ends_at
         if (count := len({link.hello.cluster_id for link in answered})) > 1:
