@@ -7,6 +7,7 @@ lockd_library(lockd_session_fsm
           session/operations/holds.cc session/operations/operation_table.cc session/operations/reconciler.cc
           session/operations/request_sender.cc session/operations/value_changes.cc
           session/operations/request_window.cc session/link/node_hello.cc session/link/pooled_connection.cc
+          session/link/address_book.cc session/link/connection_choice.cc session/link/search_plan.cc session/link/spare_plan.cc
   DEPS lockd_records absl::btree absl::cord absl::flat_hash_map absl::span absl::status absl::strings)
 
 # What programs link: the machine above on sockets, clock and timers.

@@ -1,84 +1,116 @@
-// The part of ConnectionPool that decides what to dial, poll, use and close.
 #include "client/session/link/connection_pool.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "protocol/base/check.h"
+#include "client/session/link/timers.h"
+#include "client/session/replies.h"
+#include "client/session/request_encoder.h"
+#include "protocol/client_messages.h"
+#include "protocol/limits.h"
+#include "protocol/opcode.h"
 
 namespace lockd::client {
 
 ConnectionPool::ConnectionPool(const FinderOptions& options, uint64_t seed, LinkActions& actions,
                                EndpointErrors& errors)
     : options_(options),
-      random_(seed),
       actions_(actions),
       errors_(errors),
-      budget_(options.has_standbys ? SIZE_MAX : 0) {
-  const std::vector<std::string>& all = options_.endpoints;
-  LOCKD_CHECK(!all.empty(), "a client without endpoints");
-  LOCKD_CHECK(0 < options_.backoff_ms_min && options_.backoff_ms_min <= options_.backoff_ms_max,
-              options_.backoff_ms_min, "..", options_.backoff_ms_max);
-  const auto named = std::ranges::find(all, options_.first_endpoint);
-  const size_t first =
-      named != all.end() ? static_cast<size_t>(named - all.begin()) : random_.Below(all.size());
-  addresses_.reserve(all.size());
-  for (size_t i = 0; i < all.size(); ++i) {
-    const std::string& name = all[(first + i) % all.size()];
-    if (FindAddress(name) == nullptr) addresses_.push_back({.name = name, .is_endpoint = true});
-  }
-}
+      random_(seed),
+      times_{.connect_timeout_ms = std::min(options.connect_timeout_ms, kDurationMsMax)},
+      book_(options, random_),
+      search_(options, times_, book_, connections_, random_),
+      spares_(book_, connections_, random_, options.has_standbys ? SIZE_MAX : 0),
+      choice_(times_, connections_) {}
 
 void ConnectionPool::Advance(LocalTime now) {
   for (auto next = connections_.begin(); next != connections_.end();) {
     Connection& connection = *next++;
     if (connection.state == State::kIdle) {
-      if (connection.due == kNeverLocal && IsLeaders({}, connection.hello.node))
+      if (connection.due == kNeverLocal && book_.IsLeaders({}, connection.hello.node))
         connection.due = AddMs(now, kLeaderSparePollMs);
-      if (now >= connection.due) Poll(now, connection);
+      if (now < connection.due) continue;
+      connection.OnPoll(now, times_);
+      actions_.poll.push_back({connection.link, RequestEncoder::LeaderPoll()});
     } else if (now >= connection.due) {
       if (!connection.is_short) NoteSilence(connection);
-      if (!is_searching()) OnFailed(now, connection, /*is_refused=*/false);
-      CloseIf([&connection](const Connection& each) { return &each == &connection; });
+      if (!is_searching()) spares_.OnFailure(now, connection, /*is_refused=*/false);
+      Close(connection.link);
     }
   }
-  if (!is_searching()) CloseSurplus();
-
-  const auto is_wanted = [&](const Address& address) {
-    return is_searching() ? IsWantedInSearch(now, address) : IsWantedAsSpare(now, address);
-  };
-  // The earliest turn comes first, because the first dials may complete a majority.
-  while (true) {
-    Address* next = nullptr;
-    for (Address& address : addresses_) {
-      if ((next == nullptr || address.dial_at < next->dial_at) && is_wanted(address))
-        next = &address;
-    }
-    wakeup_ = next != nullptr ? next->dial_at : kNeverLocal;
-    if (next == nullptr || now < wakeup_) break;
-    StartDial(now, *next);
+  if (!is_searching()) {
+    for (const LinkId link : spares_.Surplus()) Close(link);
   }
-
+  wakeup_ = StartDials(now);
   const auto wake_at = [&](LocalTime at) { wakeup_ = at > now ? std::min(wakeup_, at) : wakeup_; };
-  if (is_searching()) wake_at(AddMs(search_began_at_, kMajorityTrustMs));
+  if (is_searching()) wake_at(AddMs(search_.began_at(), kMajorityTrustMs));
   for (const Connection& connection : connections_) {
     wake_at(connection.due);
-    wake_at(OverdueAt(connection));
+    wake_at(connection.overdue_at);
   }
 }
 
-void ConnectionPool::StartDial(LocalTime now, Address& address) {
-  const int64_t peers = PeersOf(address);
-  const size_t dials = Count(
-      [&](const Connection& each) { return !each.has_answered() && each.address == address.name; });
-  Connection& dial = Add(now, address.name);
-  if (address.is_own || !is_searching()) dial.hello.node = address.node;
-  // Behind a balancer, the first dial may reach a frozen node, and the second a busy one.
-  dial.is_short = dials >= (address.is_endpoint && peers == 1 ? 2 : 1);
-  StartClock(now, dial);
-  actions_.dial.push_back({.link = dial.link, .address = dial.address});
-  address.is_tried = true;
-  address.dial_at = is_searching() ? AddMs(now, peers * kStepMs) : NextSpareAt(now, address);
+// ---- Modes
+
+void ConnectionPool::Start(LocalTime now) {
+  book_.SetLeader(now, {});
+  BeginSearch(search_.Start(now));
+}
+
+void ConnectionPool::Search(LocalTime now, const Failure& failure) {
+  search_.PauseUntil(AddMs(now, failure.at_least_ms));
+  const Address* const hinted = book_.Learn(now, failure.hint);
+  const Member leader = hinted != nullptr ? Member{hinted->node, hinted->name} : Member();
+  if (is_searching()) {
+    search_.OnLeaderNamed(now, leader);
+    wakeup_ = LocalTime();
+  } else {
+    book_.SetLeader(now, leader);
+    BeginSearch(search_.Resume(now));
+  }
+}
+
+void ConnectionPool::BeginSearch(LocalTime polls_start_at) {
+  mode_ = Mode::kSearching;
+  wakeup_ = LocalTime();
+  polls_start_at_ = polls_start_at;
+  choice_.OnSearch();
+  CloseIf([](const Connection& each) { return each.state == State::kQueued; });
+  for (Connection& connection : connections_) {
+    connection.is_unheard = connection.state == State::kIdle;
+    if (connection.is_unheard) connection.due = polls_start_at;
+  }
+}
+
+// A node that names a leader and still cannot attach the session would win every further search.
+void ConnectionPool::TakeBack(LocalTime now, Found used, bool has_served) {
+  Connection& connection = connections_.emplace_back();
+  static_cast<Found&>(connection) = std::move(used);
+  connection.hello = used_;
+  connection.state = State::kIdle;
+  connection.due = std::max(now, polls_start_at_);
+  if (!has_served) connection.relay_at = AddMs(now, kStepMs + search_.backoff_ms());
+  if (Address* const address = book_.Find(connection.address))
+    address->dial_at = std::max(address->dial_at, AddMs(now, kStepMs));
+}
+
+void ConnectionPool::Settle(LocalTime now) {
+  mode_ = Mode::kSettled;
+  wakeup_ = LocalTime();
+  book_.SetLeader(now, {used_.leader, used_.leader_address});
+  for (Connection& connection : connections_) connection.hello.leader = NodeId();
+  spares_.Begin(now, used_);
+}
+
+void ConnectionPool::OnMembers(LocalTime now, const std::vector<Member>& members,
+                               const Member& leader) {
+  wakeup_ = LocalTime();
+  used_.leader = leader.node;
+  used_.leader_address = leader.address;
+  choice_.set_used_leader(leader.node);
+  book_.SetMembers(now, members);
+  book_.SetLeader(now, leader);
 }
 
 void ConnectionPool::Stop() {
@@ -87,311 +119,303 @@ void ConnectionPool::Stop() {
   wakeup_ = kNeverLocal;
 }
 
-// ---- The search
+// ---- Spares
 
-void ConnectionPool::Start(LocalTime now) {
-  search_began_at_ = now;
-  BeginSearch(now, {}, /*is_first=*/true);
+void ConnectionPool::set_budget(size_t spares) {
+  if (spares != spares_.budget() && mode_ == Mode::kSettled) wakeup_ = LocalTime();
+  spares_.set_budget(spares);
 }
 
-void ConnectionPool::Search(LocalTime now, const Failure& failure) {
-  paused_until_ = AddMs(now, failure.at_least_ms);
-  const Address* const hinted = Learn(now, failure.hint);
-  if (is_searching()) {
-    if (hinted != nullptr) OnLeaderNamed(now, {hinted->node, hinted->name});
-    return;
-  }
-  const bool is_first = backoff_ms_ == 0;
-  if (is_first) search_began_at_ = now;
-  const LocalTime later = BackOff(now);
-  const LocalTime at = is_first && hinted != nullptr ? paused_until_ : later;
-  BeginSearch(at, hinted, is_first);
-}
-
-// The addresses start one step apart, so that a prompt node costs only one handshake.
-void ConnectionPool::BeginSearch(LocalTime at, const Address* hinted, bool is_first) {
-  mode_ = Mode::kSearching;
-  polls_start_at_ = at;
-  named_leader_ = NodeId();
+LinkId ConnectionPool::Adopt(LocalTime now, const std::string& address) {
   wakeup_ = LocalTime();
-  leader_ = hinted != nullptr ? Member{hinted->node, hinted->name} : Member();
-  CloseIf([](const Connection& each) { return each.state == State::kQueued; });
-  for (Connection& connection : connections_) {
-    if (connection.state == State::kIdle) connection.due = at;
-    connection.is_unheard = connection.state == State::kIdle;
-  }
-  int64_t endpoints = hinted != nullptr ? 1 : 0;
-  int64_t learned = hinted != nullptr || is_first ? 1 : 0;
-  for (Address& address : addresses_) {
-    address.is_tried = Count([&](const Connection& each) {
-                         return each.has_answered() && each.hello.node == address.node;
-                       }) > 0;
-    // An own address also waits until its spare is overdue.
-    const int64_t steps = address.is_tried      ? (address.is_own ? 1 : PeersOf(address))
-                          : &address == hinted  ? 0
-                          : address.is_endpoint ? endpoints++
-                                                : learned++;
-    address.dial_at = AddMs(at, steps * kStepMs);
-  }
+  Connection& dial = connections_.emplace_back(Connection{{++last_link_, address}});
+  StartClock(now, dial);
+  return dial.link;
 }
 
-void ConnectionPool::OnLeaderNamed(LocalTime now, const Member& leader) {
+void ConnectionPool::Replace(LinkId link) {
+  if (Connection* const spare = Touch(link)) spare->is_outdated = true;
+}
+
+void ConnectionPool::OnNewCredentials(LocalTime now) {
   wakeup_ = LocalTime();
-  Address* const named = Learn(now, leader.address);
-  if (named == nullptr) return;
-  leader_ = leader;
-  if (named->node.is_zero()) named->node = leader.node;
-  now = std::max(now, paused_until_);
-  if (named->is_tried) {
-    // The network may just have returned, and a new dial is quicker than TCP's retransmission.
-    const auto is_stuck = [&](const Connection& each) {
-      return each.address == named->name && each.state == State::kDialling &&
-             now >= AddMs(each.since, kStepMs) + round_trip_ns_;
-    };
-    if (Count(is_stuck) > 0) named->dial_at = now;
-    return;
-  }
-  for (Address& address : addresses_) {
-    if (!address.is_tried) address.dial_at = std::max(address.dial_at, AddMs(now, kStepMs));
-  }
-  named->dial_at = now;
+  spares_.EndRefusals(now);
 }
 
-bool ConnectionPool::IsWantedInSearch(LocalTime now, const Address& address) const {
-  // A balancer has led to its node only by chance.
-  const bool is_leaders = IsLeaders(address.name, MayHaveSpare(address) ? address.node : NodeId());
-  for (const Connection& each : connections_) {
-    if (each.state == State::kQueued) return false;
-    if (!each.has_answered()) {
-      if (each.address == address.name && (each.is_awaited || each.is_short)) return false;
-    } else if (each.hello.node == address.node && now < OverdueAt(each)) {
-      if (address.is_own || (is_leaders && address.node == leader_.node)) return false;
+bool ConnectionPool::AwaitsNotice() const {
+  const auto is_spare = [](const Connection& each) { return each.hello.is_spare; };
+  const auto leads = [&](const Connection& each) { return is_spare(each) && each.hello.leads(); };
+  return std::ranges::any_of(connections_, is_spare) && std::ranges::none_of(connections_, leads);
+}
+
+// ---- Dials
+
+// The earliest turn comes first, because the first dials may complete a majority.
+LocalTime ConnectionPool::StartDials(LocalTime now) {
+  while (true) {
+    Address* next = nullptr;
+    for (Address& address : book_.addresses()) {
+      if (address.dial_at == kNeverLocal)  // It is new.
+        address.dial_at = is_searching() ? AddMs(now, kStepMs) : spares_.NextDialAt(now, address);
+      if (next != nullptr && next->dial_at <= address.dial_at) continue;
+      if (is_searching() ? search_.IsWanted(now, address) : spares_.IsWanted(now, address))
+        next = &address;
     }
+    if (next == nullptr) return kNeverLocal;
+    if (now < next->dial_at) return next->dial_at;
+    StartDial(now, *next);
   }
-  return is_leaders || !HasMajority(now);
 }
 
-// One node of a majority hears of any leader. The list may be outdated, so it is trusted only for a
-// while.
-bool ConnectionPool::HasMajority(LocalTime now) const {
-  const auto answers = [&](NodeId member) {
-    return Count([&](const Connection& each) {
-             return each.hello.node == member && now < OverdueAt(each);
-           }) > 0;
-  };
-  const int64_t endpoints = std::ranges::count(addresses_, true, &Address::is_endpoint);
-  const int64_t size = std::max<int64_t>({std::ssize(members_), endpoints, 3});
-  return now < AddMs(search_began_at_, kMajorityTrustMs) &&
-         2 * std::ranges::count_if(members_, answers) > size;
+void ConnectionPool::StartDial(LocalTime now, Address& address) {
+  const int64_t peers = book_.PeersOf(address);
+  Connection& dial = connections_.emplace_back(Connection{{++last_link_, address.name}});
+  if (address.is_own || !is_searching()) dial.hello.node = address.node;
+  // Behind a balancer, the first dial may reach a frozen node, and the second a busy one.
+  dial.is_short = DialsTo(address.name) > (address.is_endpoint && peers == 1 ? 2 : 1);
+  StartClock(now, dial);
+  actions_.dial.push_back({.link = dial.link, .address = dial.address});
+  address.is_tried = true;
+  address.dial_at = is_searching() ? AddMs(now, peers * kStepMs) : spares_.NextDialAt(now, address);
 }
 
-bool ConnectionPool::IsLeaders(absl::string_view address, NodeId node) const {
-  return !leader_.address.empty() &&
-         (address == leader_.address || (!node.is_zero() && node == leader_.node));
+void ConnectionPool::StartClock(LocalTime now, Connection& dial) const {
+  dial.OnDial(now, search_.LimitMs(now, dial.is_short), times_);
+  // Repeated dials must not keep a dead host present.
+  dial.overdue_at = AddMs(now, MayBePaused() && DialsTo(dial.address) == 1 ? kStepMs : 0);
+}
+
+int64_t ConnectionPool::DialsTo(absl::string_view address) const {
+  return std::ranges::count_if(
+      connections_, [address](const Connection& each) { return each.IsDialTo(address); });
+}
+
+// A silent spare is dead, or its node is paused. In a pause, a crowd's dials take the CPU that its
+// renewals need.
+bool ConnectionPool::MayBePaused() const {
+  return std::ranges::any_of(connections_, &Connection::is_unheard);
+}
+
+void ConnectionPool::PutOff(LinkId link) {
+  Connection* const dial = Touch(link);
+  if (dial == nullptr) return;
+  dial->state = State::kQueued;
+  dial->due = kNeverLocal;
+}
+
+std::string ConnectionPool::Begin(LocalTime now, LinkId link, absl::string_view leader) {
+  Connection* const dial = Touch(link);
+  if (dial == nullptr) return {};
+  const int64_t waited_ns = now - dial->since;
+  StartClock(now, *dial);
+  if (!is_searching()) return dial->address;
+  if (!leader.empty() && leader != dial->address) {
+    dial->address = std::string(leader);
+    dial->hello.node = NodeId();
+  }
+  if (std::ranges::count(connections_, State::kQueued, &Connection::state) == 0)
+    search_.Postpone(waited_ns);
+  return dial->address;
+}
+
+std::string ConnectionPool::OnConnected(LocalTime now, LinkId link, const LinkIdentity& identity) {
+  Connection* const dial = Touch(link);
+  if (dial == nullptr || dial->state >= State::kConnected) return {};
+  dial->OnConnected(now, times_);
+  dial->identity = identity;
+  if (Address* const address = book_.Find(dial->address)) {
+    // A member that has accepted a connection is busy or frozen, unless a proxy has done so in vain.
+    const int64_t pause_ns =
+        std::clamp(address->is_own ? 2 * times_.leader_patience_ns : 0, kStepMs * kNanosPerMilli,
+                   kLeaderPatienceMsMax * kNanosPerMilli);
+    const LocalTime hello_at = dial->since + 3 * times_.round_trip_ns;
+    address->dial_at = std::max(address->dial_at, hello_at + pause_ns);
+    dial->overdue_at = MayBePaused() ? hello_at + pause_ns : AddMs(hello_at, kOverdueMs);
+  }
+  std::string hello;
+  RequestEncoder().Hello(hello, options_.greeting, cluster_id_.value(), identity.access_token,
+                         /*wants_relay=*/!options_.any_node);
+  return hello;
+}
+
+// Behind a balancer, a holder must get past a node that freezes in the middle of a handshake.
+void ConnectionPool::OnHandshake(LocalTime now, LinkId link, bool has_holds) {
+  Connection* const dial = Touch(link);
+  if (dial == nullptr || dial->has_answered()) return;
+  const Address* const address = book_.Find(dial->address);
+  if (has_holds && !dial->is_awaited && (address == nullptr || !address->is_own)) return;
+  dial->is_awaited = true;
+  dial->due = std::max(dial->due, AddMs(now, times_.connect_timeout_ms));
+}
+
+bool ConnectionPool::IsAwaitingNode() const {
+  return std::ranges::any_of(
+      connections_, [](const Connection& each) { return each.is_awaited && !each.has_answered(); });
+}
+
+// ---- Hellos
+
+std::optional<ConnectionPool::Found> ConnectionPool::OnBytes(LocalTime now, LinkId link,
+                                                             absl::string_view bytes) {
+  Connection* connection = Touch(link);
+  if (connection == nullptr || connection->state < State::kConnected) return std::nullopt;
+  connection->decoder.Feed(bytes);
+  for (FrameView frame; connection != nullptr; connection = Touch(link)) {
+    const FrameDecoder::Result result = connection->decoder.Next(&frame);
+    if (result == FrameDecoder::Result::kNeedMore) break;
+    if (result == FrameDecoder::Result::kError) {
+      Fail(now, *connection, kNotLockd, Permanence::kPermanent);
+      break;
+    }
+    // A connection that was taken back may still carry replies and pushes.
+    const Opcode opcode = frame.header.opcode;
+    if (connection->has_answered() && opcode != Opcode::kHello && opcode != Opcode::kReason)
+      continue;
+    std::optional<NodeHello> hello = ReadHello(now, *connection, frame);
+    if (!hello) continue;
+    Address* const address = book_.Find(connection->address);
+    if (address != nullptr && !connection->has_answered()) address->node = hello->node;
+    choice_.OnHello(now, *hello);
+    connection->OnHello(now, *std::move(hello));
+    if (IsUsable(now, *connection)) return Take(now, *connection);
+    KeepOrClose(now, *connection);
+  }
+  return std::nullopt;
+}
+
+std::optional<NodeHello> ConnectionPool::ReadHello(LocalTime now, Connection& connection,
+                                                   const FrameView& frame) {
+  pb::Reason reason;
+  std::optional<NodeHello> hello = ParseHello(frame);
+  if (frame.header.opcode == Opcode::kReason && Parse(frame, &reason)) {
+    Fail(now, connection, reason.message(), PermanenceOf(reason, /*is_before_hello=*/true),
+         /*is_refused=*/reason.code() == pb::ERROR_CODE_RESOURCE_EXHAUSTED);
+  } else if (!hello) {
+    Fail(now, connection, kNotLockd, Permanence::kPermanent);
+  } else if (hello->version < kProtocolVersionMin || hello->version > kProtocolVersionMax) {
+    Fail(now, connection, OtherVersion(hello->version));
+  } else if (!hello->has_feature_level) {
+    Fail(now, connection, kUnsupportedNode, Permanence::kPermanent);
+  } else {
+    if (cluster_id_.is_zero()) cluster_id_ = hello->cluster_id;
+    if (hello->cluster_id.is_zero() || hello->cluster_id == cluster_id_) return hello;
+    Fail(now, connection, WrongCluster(hello->cluster_id, cluster_id_), Permanence::kOtherCluster);
+  }
+  return std::nullopt;
 }
 
 bool ConnectionPool::IsUsable(LocalTime now, const Connection& connection) const {
   const NodeHello& hello = connection.hello;
   if (options_.any_node) return true;
-  if (hello.leads()) return is_searching() || !leader_.address.empty();
-  if (!is_searching() || now < AddMs(search_began_at_, options_.relay_after_ms)) return false;
+  if (hello.leads()) return is_searching() || !book_.leader().address.empty();
+  if (!is_searching() || now < AddMs(search_.began_at(), options_.relay_after_ms)) return false;
   if (hello.leader_address.empty()) {
     return !hello.offers_poll && connections_.size() == 1;  // Its error will explain the outage.
   }
-  return hello.offers_relay && (!hello.offers_poll || now >= RelayAt(connection));
+  return hello.offers_relay &&
+         (!hello.offers_poll || now >= choice_.RelayAt(connection, search_.began_at()));
 }
 
-// A relay and the later move to the leader cost two handshakes, and take as long as one dial.
-LocalTime ConnectionPool::RelayAt(const Connection& connection) const {
+ConnectionPool::Found ConnectionPool::Take(LocalTime now, Connection& connection) {
+  Found found = std::move(static_cast<Found&>(connection));
+  std::erase_if(actions_.poll, [&found](const Poll& poll) { return poll.link == found.link; });
+  connections_.remove_if([&connection](const Connection& each) { return &each == &connection; });
+  found.decoder.set_frame_bytes_max(kClientFrameBytesMax);
+  used_ = found.hello;
+  choice_.OnTaken(found);
+  if (book_.PutLast(found.address, random_)) found_endpoint_ = found.address;
+  Settle(now);
+  return found;
+}
+
+// A connection that is kept becomes the only one to its node.
+void ConnectionPool::KeepOrClose(LocalTime now, Connection& connection) {
   const NodeHello& hello = connection.hello;
-  const bool is_new = !used_.leader.is_zero() && hello.leader != used_.leader;
-  const size_t accepted = Count([&hello](const Connection& each) {
-    return each.state >= State::kConnected &&
-           (each.hello.node == hello.leader || each.address == hello.leader_address);
-  });
-  int64_t wait_ns = 0;
-  if (hello.leader_address != connection.address && (accepted > 0 || is_direct_)) {
-    // A new leader is busy with the other clients. The old one may be stuck behind a proxy, so it
-    // gets only as long as the other nodes have needed.
-    const int64_t busy_ns = is_new ? leader_patience_ns_ : named_at_ - search_began_at_;
-    wait_ns = std::max(kStepMs * kNanosPerMilli + 3 * round_trip_ns_,
-                       accepted > 0 ? std::min(busy_ns, leader_patience_ns_) : 0);
-  }
-  return std::max(named_at_ + wait_ns, is_new ? LocalTime() : connection.relay_at);
-}
-
-void ConnectionPool::OnFailed(LocalTime now, const Connection& failed, bool is_refused) {
-  if (!is_searching()) {
-    for (Connection& each : connections_) {
-      if (each.hello.node == failed.hello.node) each.is_outdated = false;
+  const Member leader{hello.leader, hello.leader_address};
+  const bool names_other = leader.address != connection.address;
+  if (is_searching()) {
+    if (!leader.address.empty()) {
+      errors_.NoteLeaderElsewhere(connection.address, leader.address);
+    } else if (hello.offers_poll) {
+      errors_.Note(connection.address, kNoLeader);
+    } else {
+      errors_.NoteSilence(connection.address, kNoLeader);  // An error of this node explains more.
     }
-    // A node that closes each spare at once is dialled less and less often.
-    const bool has_lasted =
-        failed.has_answered() && now >= AddMs(failed.connected_at, kSpareLastedMs);
-    for (Address& address : addresses_) {
-      const bool is_same_node = failed.has_answered() && address.node == failed.hello.node;
-      if (address.name != failed.address && !is_same_node) continue;
-      if (has_lasted) address.lost_at = now;
-      address.dial_at = is_refused && !IsLeaders(address.name, address.node)
-                            ? now + JitteredNs(kRefusedSparePauseMs)
-                            : NextSpareAt(now, address);
-    }
-    return;
   }
-  const LocalTime at = BackOff(now);
-  Address* next = nullptr;
-  for (Address& address : addresses_) {
-    if (!address.is_tried && (next == nullptr || address.dial_at < next->dial_at)) next = &address;
-  }
-  if (next != nullptr) next->dial_at = std::min(next->dial_at, at);
-  if (Address* const address = FindAddress(failed.address)) {
-    address->dial_at =
-        AddMs(at, next != nullptr && next != address && next->is_endpoint ? kStepMs : 0);
-  }
-  // A node announces a new leader only on a connection that it counts as a spare.
-  for (Connection& each : connections_) {
-    if (each.state == State::kIdle && !each.hello.is_spare) each.due = std::min(each.due, at);
-  }
-}
-
-LocalTime ConnectionPool::BackOff(LocalTime now) {
-  backoff_ms_ = std::clamp(2 * backoff_ms_, options_.backoff_ms_min, options_.backoff_ms_max);
-  return std::max(now + JitteredNs(backoff_ms_), paused_until_);
-}
-
-// ---- Spares
-
-void ConnectionPool::Settle(LocalTime now) {
-  mode_ = Mode::kSettled;
-  wakeup_ = LocalTime();
-  leader_ = {used_.leader, used_.leader_address};
-  Learn(now, leader_.address);
-  for (Connection& connection : connections_) connection.hello.leader = NodeId();
-  for (Address& address : addresses_) {
-    address.lost_at = now;
-    address.dial_at = NextSpareAt(now, address);
-  }
-}
-
-size_t ConnectionPool::spares_wanted() const {
-  if (!used_.is_spare) return 0;
-  return (members_.empty() ? options_.endpoints.size() : members_.size()) - 1;
-}
-
-void ConnectionPool::set_budget(size_t spares) {
-  if (std::exchange(budget_, spares) != spares && mode_ == Mode::kSettled) wakeup_ = LocalTime();
-}
-
-void ConnectionPool::OnNewCredentials(LocalTime now) {
-  wakeup_ = LocalTime();
-  for (Address& address : addresses_)
-    address.dial_at = std::min(address.dial_at, NextSpareAt(now, address));
-}
-
-bool ConnectionPool::AwaitsNotice() const {
-  return Count([](const Connection& each) { return each.hello.is_spare; }) > 0 &&
-         Count([](const Connection& each) { return each.hello.is_spare && each.hello.leads(); }) ==
-             0;
-}
-
-bool ConnectionPool::IsWantedAsSpare(LocalTime now, const Address& address) const {
-  const bool is_leaders = IsLeaders(address.name, address.node);
-  const NodeId node = is_leaders ? leader_.node : address.node;
-  size_t spares = 0;
-  for (const Connection& each : connections_) {
-    const bool is_present = !each.has_answered() || (!each.is_outdated && now < OverdueAt(each));
-    const bool is_same = (!node.is_zero() && each.hello.node == node) ||
-                         (!each.has_answered() && each.address == address.name);
-    if (is_present && is_same) return false;
-    if (!each.is_outdated) ++spares;
-  }
-  return is_leaders || (spares < budget_ && MayHaveSpare(address) && NeedsSpare(node));
-}
-
-// A single endpoint is probably a balancer, through which a client cannot choose a node.
-bool ConnectionPool::MayHaveSpare(const Address& address) const {
-  return (address.is_own && (used_.is_spare || address.is_endpoint)) ||
-         (address.is_endpoint && options_.endpoints.size() > 1);
-}
-
-// If the node in use has not counted the connection as a spare, the principal is at its quota of
-// spares, and probably at the other nodes too.
-bool ConnectionPool::NeedsSpare(NodeId node) const {
-  if (!used_.is_spare) return false;
-  if (node.is_zero()) return true;
-  return node != used_.node && (members_.empty() || std::ranges::count(members_, node) > 0);
-}
-
-// Connections that have answered come first.
-void ConnectionPool::CloseSurplus() {
-  size_t kept = 0;
-  for (const bool has_answered : {true, false}) {
+  if (hello.is_spare || (hello.offers_poll && is_searching())) {
+    connection.due = PollAt(now, connection);
+    if (is_searching()) search_.OnKept(now, connection);
     CloseIf([&](const Connection& each) {
-      if (each.has_answered() != has_answered) return false;
-      if (has_answered && !each.hello.is_spare) return true;
-      if (IsLeaders(has_answered ? "" : each.address, each.hello.node)) return false;
-      const Address* const address = FindAddress(each.address);
-      if (address == nullptr || !MayHaveSpare(*address)) return true;
-      if (!NeedsSpare(each.hello.node) || budget_ == 0) return true;
-      return !each.is_outdated && ++kept > budget_;
+      return &each != &connection && each.hello.node == hello.node;
     });
+  } else {
+    Fail(now, connection, {}, Permanence::kTransient, /*is_refused=*/!hello.is_repeated);
   }
+  if (is_searching() && names_other) search_.OnLeaderNamed(now, leader);
 }
 
-LocalTime ConnectionPool::NextSpareAt(LocalTime now, const Address& address) {
-  const int64_t lacked_ms = (now - address.lost_at) / kNanosPerMilli;
-  return now + JitteredNs(std::clamp(lacked_ms, kSparePauseMsMin, kSparePauseMsMax));
+LocalTime ConnectionPool::PollAt(LocalTime now, const Connection& spare) const {
+  const NodeHello& hello = spare.hello;
+  if (!is_searching()) return kNeverLocal;
+  if (hello.leader_address.empty()) return now;  // The node holds a poll until it knows a leader.
+  // A node that counts the connection as a spare announces the next leader by itself.
+  const LocalTime poll_at = AddMs(now, hello.is_spare ? kLeaderPollMs : kStepMs);
+  const LocalTime relay_at = choice_.RelayAt(spare, search_.began_at());
+  return relay_at > now ? std::min(poll_at, relay_at) : poll_at;
 }
 
-int64_t ConnectionPool::JitteredNs(int64_t ms) {
-  const auto ns = static_cast<uint64_t>(ms * kNanosPerMilli);
-  return static_cast<int64_t>(random_.Between(ns / 2, ns));
+// ---- Failures
+
+void ConnectionPool::OnClosed(LocalTime now, LinkId link, absl::string_view why,
+                              Permanence permanence) {
+  const Connection* const connection = Touch(link);
+  if (connection == nullptr) return;
+  Fail(now, *connection, why, permanence);
+  std::erase(actions_.close, link);
 }
 
-// ---- Addresses
+void ConnectionPool::Fail(LocalTime now, const Connection& connection, absl::string_view why,
+                          Permanence permanence, bool is_refused) {
+  if (is_searching()) {
+    if (!why.empty()) errors_.Note(connection.address, why, permanence);
+    const LocalTime retry_at = search_.OnFailure(now, connection);
+    // A node announces a new leader only on a connection that it counts as a spare.
+    for (Connection& each : connections_) {
+      if (each.state == State::kIdle && !each.hello.is_spare)
+        each.due = std::min(each.due, retry_at);
+    }
+  } else {
+    spares_.OnFailure(now, connection, is_refused || permanence != Permanence::kTransient);
+  }
+  Close(connection.link);
+}
 
-void ConnectionPool::OnMembers(LocalTime now, const std::vector<Member>& members,
-                               const Member& leader) {
+void ConnectionPool::NoteSilence() {
+  for (const Connection& connection : connections_) NoteSilence(connection);
+}
+
+void ConnectionPool::NoteSilence(const Connection& dial) {
+  if (!is_searching() || dial.has_answered() || dial.state == State::kQueued) return;
+  errors_.NoteSilence(dial.address, dial.state == State::kConnected ? kSilentProcess : kNoAnswer);
+}
+
+PooledConnection* ConnectionPool::Touch(LinkId link) {
+  const auto found = std::ranges::find(connections_, link, &Connection::link);
+  if (found == connections_.end()) return nullptr;
   wakeup_ = LocalTime();
-  used_.leader = leader.node;
-  used_.leader_address = leader.address;
-  leader_ = leader;
-  const auto owners = [&members](const std::string& name) {
-    return std::ranges::count(members, name, &Member::address);
-  };
-  std::erase_if(addresses_,
-                [&](const Address& each) { return !each.is_endpoint && owners(each.name) == 0; });
-  members_.clear();
-  for (Address& address : addresses_) address.is_own = false;
-  for (const Member& member : members) {
-    if (members_.size() == kLearnedMax) break;
-    members_.push_back(member.node);
-    Address* const address = Learn(now, member.address);
-    if (address == nullptr || owners(member.address) > 1) continue;
-    address->is_own = true;
-    address->node = member.node;
-  }
-  Learn(now, leader.address);
+  return &*found;
 }
 
-// Returns null if `name` is not an address.
-ConnectionPool::Address* ConnectionPool::Learn(LocalTime now, absl::string_view name) {
-  if (name.empty() || name.size() > kAddressBytesMax) return nullptr;
-  if (Address* const known = FindAddress(name)) return known;
-  const auto oldest = std::ranges::find(addresses_, false, &Address::is_endpoint);
-  if (std::cmp_equal(addresses_.end() - oldest, kLearnedMax)) addresses_.erase(oldest);
-  Address& address = addresses_.emplace_back(Address{.name = std::string(name), .lost_at = now});
-  address.dial_at = is_searching() ? AddMs(now, kStepMs) : NextSpareAt(now, address);
-  return &address;
+void ConnectionPool::Close(LinkId link) {
+  CloseIf([link](const Connection& each) { return each.link == link; });
 }
 
-int64_t ConnectionPool::PeersOf(const Address& address) const {
-  return std::ranges::count(addresses_, address.is_endpoint, &Address::is_endpoint);
-}
-
-ConnectionPool::Address* ConnectionPool::FindAddress(absl::string_view name) {
-  const auto found = std::ranges::find(addresses_, name, &Address::name);
-  return found == addresses_.end() ? nullptr : &*found;
+void ConnectionPool::CloseIf(absl::FunctionRef<bool(const Connection&)> is_unwanted) {
+  connections_.remove_if([&](const Connection& connection) {
+    if (!is_unwanted(connection)) return false;
+    actions_.Close(connection.link);
+    return true;
+  });
 }
 
 }  // namespace lockd::client

@@ -6,6 +6,9 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "protocol/base/random.h"
+#include "protocol/base/time.h"
+
 namespace lockd::client {
 
 inline constexpr int64_t kStepMs = 250;
@@ -26,6 +29,12 @@ inline constexpr int64_t kCredentialsCheckMs = 20'000;
 inline constexpr int64_t kMembersAgeMs = 60'000;
 inline constexpr size_t kLearnedMax = 32;
 inline constexpr int64_t kStragglerTimeoutMs = 200;
+
+// Returns a time between half and all of `ms`.
+inline int64_t JitteredNs(Random& random, int64_t ms) {
+  const auto ns = static_cast<uint64_t>(ms * kNanosPerMilli);
+  return static_cast<int64_t>(random.Between(ns / 2, ns));
+}
 
 }  // namespace lockd::client
 

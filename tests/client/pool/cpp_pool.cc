@@ -146,4 +146,6 @@ void Serve() {
 }  // namespace
 }  // namespace lockd::client
 
-int main() { lockd::client::Serve(); }
+int main() {
+  lockd::client::Serve();
+}

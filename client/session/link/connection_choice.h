@@ -1,0 +1,42 @@
+// ConnectionChoice decides which connection a search takes (rule 5 of "Finding the cluster" in
+// docs/reference/protocol.md). The leader is taken at once. A relay may have to wait, because the
+// later move to the leader costs a handshake.
+//
+// Threading: pure value.
+#ifndef LOCKD_CLIENT_SESSION_LINK_CONNECTION_CHOICE_H_
+#define LOCKD_CLIENT_SESSION_LINK_CONNECTION_CHOICE_H_
+
+#include "client/session/link/node_hello.h"
+#include "client/session/link/pooled_connection.h"
+#include "protocol/base/ids.h"
+#include "protocol/base/time.h"
+
+namespace lockd::client {
+
+class ConnectionChoice {
+ public:
+  // The arguments must outlive the choice.
+  ConnectionChoice(const PoolTimes& times, const PooledConnections& connections)
+      : times_(times), connections_(connections) {}
+
+  void OnSearch() { named_leader_ = NodeId(); }
+  void OnHello(LocalTime now, const NodeHello& hello);
+  void OnTaken(const FoundConnection& found);
+  // The leader may have changed between the hello and the attach.
+  void set_used_leader(NodeId leader) { used_leader_ = leader; }
+
+  // Returns from when the search that began at `began_at` may take this relay.
+  [[nodiscard]] LocalTime RelayAt(const PooledConnection& relay, LocalTime began_at) const;
+
+ private:
+  const PoolTimes& times_;
+  const PooledConnections& connections_;
+  bool is_direct_ = false;  // The last search ended at a leader's own address.
+  NodeId used_leader_;      // the node that led then
+  NodeId named_leader_;     // by the last hello of this search that named one
+  LocalTime named_at_;
+};
+
+}  // namespace lockd::client
+
+#endif  // LOCKD_CLIENT_SESSION_LINK_CONNECTION_CHOICE_H_

@@ -1,0 +1,92 @@
+#include "client/session/link/spare_plan.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "client/session/link/timers.h"
+
+namespace lockd::client {
+
+size_t SparePlan::spares_wanted() const {
+  if (!is_supported_) return 0;
+  const size_t members = book_.members().size();
+  return (members > 0 ? members : static_cast<size_t>(book_.endpoint_count())) - 1;
+}
+
+void SparePlan::Begin(LocalTime now, const NodeHello& used) {
+  used_node_ = used.node;
+  is_supported_ = used.is_spare;
+  for (Address& address : book_.addresses()) {
+    address.lost_at = now;
+    address.dial_at = NextDialAt(now, address);
+  }
+}
+
+LocalTime SparePlan::NextDialAt(LocalTime now, const Address& address) {
+  const int64_t lacked_ms = (now - address.lost_at) / kNanosPerMilli;
+  return now + JitteredNs(random_, std::clamp(lacked_ms, kSparePauseMsMin, kSparePauseMsMax));
+}
+
+bool SparePlan::IsWanted(LocalTime now, const Address& address) const {
+  const bool is_leaders = book_.IsLeaders(address.name, address.node);
+  const NodeId node = is_leaders ? book_.leader().node : address.node;
+  size_t spares = 0;
+  for (const PooledConnection& each : connections_) {
+    const bool is_present = !each.has_answered() || (!each.is_outdated && now < each.overdue_at);
+    const bool is_same =
+        (!node.is_zero() && each.hello.node == node) || each.IsDialTo(address.name);
+    if (is_present && is_same) return false;
+    if (!each.is_outdated) ++spares;
+  }
+  return is_leaders || (spares < budget_ && book_.MayHaveSpare(address) && Needs(node));
+}
+
+// Connections that have answered are kept first.
+std::vector<LinkId> SparePlan::Surplus() const {
+  size_t kept = 0;
+  const auto is_surplus = [&](const PooledConnection& each) {
+    if (each.has_answered() && !each.hello.is_spare) return true;
+    if (book_.IsLeaders(each.has_answered() ? "" : each.address, each.hello.node)) return false;
+    const Address* const address = book_.Find(each.address);
+    if (address == nullptr || !book_.MayHaveSpare(*address) || !Needs(each.hello.node)) return true;
+    return !each.is_outdated && ++kept > budget_;
+  };
+  std::vector<LinkId> surplus;
+  for (const bool has_answered : {true, false}) {
+    for (const PooledConnection& each : connections_) {
+      if (each.has_answered() == has_answered && is_surplus(each)) surplus.push_back(each.link);
+    }
+  }
+  return surplus;
+}
+
+void SparePlan::OnFailure(LocalTime now, const PooledConnection& failed, bool is_refused) {
+  for (PooledConnection& each : connections_) {
+    if (each.hello.node == failed.hello.node)
+      each.is_outdated = false;  // Its replacement has failed.
+  }
+  // A node that closes each spare at once is dialled less and less often.
+  const bool has_lasted =
+      failed.has_answered() && now >= AddMs(failed.connected_at, kSpareLastedMs);
+  for (Address& address : book_.addresses()) {
+    const bool is_same_node = failed.has_answered() && address.node == failed.hello.node;
+    if (address.name != failed.address && !is_same_node) continue;
+    if (has_lasted) address.lost_at = now;
+    address.dial_at = is_refused && !book_.IsLeaders(address.name, address.node)
+                          ? now + JitteredNs(random_, kRefusedSparePauseMs)
+                          : NextDialAt(now, address);
+  }
+}
+
+void SparePlan::EndRefusals(LocalTime now) {
+  for (Address& address : book_.addresses())
+    address.dial_at = std::min(address.dial_at, NextDialAt(now, address));
+}
+
+bool SparePlan::Needs(NodeId node) const {
+  const std::vector<NodeId>& members = book_.members();
+  const bool is_member = members.empty() || std::ranges::count(members, node) > 0;
+  return is_supported_ && budget_ > 0 && (node.is_zero() || (node != used_node_ && is_member));
+}
+
+}  // namespace lockd::client
