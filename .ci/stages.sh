@@ -2,11 +2,11 @@
 # The stages of the default job. Those after `build` use what it has built.
 source tests/conformance/adapters/lib.sh
 
-stages=(packages run test build costs e2e unit http fencing site go java languages credentials names once ends faults
+stages=(packages run test build costs e2e unit go java languages credentials names once ends http fencing site faults
   lint model simulation)
-# A stage starts after the one before it, unless this table names others. So three rows of stages that mostly wait run side
+# A stage starts after the one before it, unless this table names others. So two rows of stages that mostly wait run side
 # by side, and those that only compute use the time that they leave. Stages on the command line run one by one.
-after=([http]=costs [go]=costs [faults]='e2e site ends' [lint]=packages [simulation]='build model')
+after=([go]=costs [faults]='e2e site' [lint]=packages [simulation]='build model')
 
 # The default job leaves these tests to the jobs `simulation`, `installs` and `measurements`.
 slow_searches='^(oracle|history|sim|long_time|programs|enumeration)_test/.*Slow|^sim_mutants/'
@@ -29,7 +29,7 @@ stage_test() { counted tools/test; }
 stage_build() { build_preset release default_job example_fenced_postgres; }
 
 # The tests that tools/test leaves out: first those with real nodes, which mostly wait, and then the others.
-stage_e2e() { tests release -L 'e2e-(slow|extra)' -E "$installations" -j $((cores + 3)); }
+stage_e2e() { tests release -L 'e2e-(slow|extra)' -E "$installations" -j $((cores + 2)); }
 stage_unit() {
   renice -n 10 "$BASHPID" >/dev/null # At idle priority, they could exceed their time limits.
   tests release -L 'slow|extra' -LE e2e -E "$slow_searches|$benchmark_tests"

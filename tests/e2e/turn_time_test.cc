@@ -221,11 +221,12 @@ TEST_F(TurnTime, AMillionLocksAreListedPageByPageInBoundedMemory) {
   const uint64_t locks = Locks(1'000'000);
   Start(1);
   ASSERT_NO_FATAL_FAILURE(Fill(locks));
-  const testing::ProcessResult listed = testing::RunProcess(
+  testing::Process list = testing::Process::Start(
       "/bin/sh",
       {"-c", R"(ulimit -d 65536; "$0" list --timeout 30s --endpoints "$1" | tail -n +2 | wc -l)",
        testing::ProgramPath("lockctl"), cluster_->endpoints()});
-  EXPECT_EQ(listed.output, absl::StrCat(locks, "\n")) << listed.error;
+  EXPECT_EQ(list.Await(3 * testing::Process::kPatience), 0);
+  EXPECT_EQ(list.output(), absl::StrCat(locks, "\n")) << list.error();
 }
 
 // All records at once would take more than 37 MB, and it is given 32 MiB.
