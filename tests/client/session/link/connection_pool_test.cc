@@ -36,6 +36,7 @@ class ConnectionPoolTest : public testing::Test {
     members.reserve(addresses.size());
     for (const std::string& each : addresses) members.push_back({NodeId{members.size() + 1}, each});
     pool_->OnMembers(now_, members, {NodeId{1}, ""});
+    Pass(0);
   }
   void Pass(int64_t ms) {
     now_ = AddMs(now_, ms);
