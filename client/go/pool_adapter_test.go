@@ -44,12 +44,15 @@ func (a *poolAdapter) handle(now time.Duration, command string, words []string) 
 	}
 	switch command {
 	case "new":
-		config := Config{Endpoints: strings.Split(words[0], ","), TTL: time.Duration(number(1)) * time.Millisecond}
-		a.pool, a.links = newConnectionPool(&config, rand.New(rand.NewSource(int64(number(2)))), a), nil
+		ttl, grace := time.Duration(number(1))*time.Millisecond, time.Duration(number(2))*time.Millisecond
+		config := Config{Endpoints: strings.Split(words[0], ","), TTL: ttl, Grace: grace}
+		a.pool, a.links = newConnectionPool(&config, rand.New(rand.NewSource(int64(number(3)))), a), nil
 	case "step":
 		a.step(now)
 	case "errors":
 		fmt.Println("errors", a.pool.book.describeErrors())
+	case "wanted":
+		fmt.Println("wanted", a.pool.sparesWanted())
 	case "search", "take-back":
 		if command == "take-back" {
 			a.links[a.idOf(a.used)] = a.pool.takeBack(a.used, now)

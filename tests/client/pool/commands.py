@@ -141,8 +141,20 @@ class Commands:
     def closed_spares(self, number):
         self._expect(self._simulation.record.closes, number, "spares were closed")
 
-    def warnings(self, number):
-        self._expect(self._simulation.record.warnings, number, "warnings")
+    def warnings(self, number, *text):
+        warnings = self._simulation.record.warnings
+        self._expect(len(warnings), number, "warnings")
+        assert all(" ".join(text) in each for each in warnings), f"the warnings are {warnings}"
+
+    def spares_wanted(self, number):
+        self._expect(int(self._simulation.ask("wanted")), number, "spares are wanted")
+
+    def open_dials(self, number):
+        dials = [each for each in self._network.open.values() if not each.is_spare and each is not self._simulation.used]
+        self._expect(len(dials), number, "dials are open")
+
+    def asleep(self):
+        assert self._simulation.due_at is None, "the pool has a timer"
 
     def most_open(self, number):
         self._expect(self._simulation.record.most_open, number, "connections were open at once")
@@ -152,7 +164,7 @@ class Commands:
         assert found == sorted(nodes), f"the client has connections to {' '.join(found)}"
 
     def errors(self, *hosts):
-        text = self._simulation.errors()
+        text = self._simulation.ask("errors")
         assert set(re.findall(rf"([\w-]+){PORT}(?=[:,])", text)) == set(hosts), f"the errors are: {text}"
 
     def _nodes(self, names) -> list[Node]:

@@ -48,6 +48,10 @@ class PoolAdapter {
       Search(now, words);
       return pool_.TakeBack(now, std::move(used_), has_served_);
     }
+    if (command == "wanted") {
+      std::cout << "wanted " << pool_.spares_wanted() << '\n' << std::flush;
+      return;
+    }
     if (command == "errors") {
       pool_.NoteSilence();
       std::cout << "errors " << errors_.ToString() << '\n' << std::flush;
@@ -135,6 +139,7 @@ void Serve() {
       config.endpoints = absl::StrSplit(Read<std::string>(words), ',');
       config.first_endpoint = config.endpoints.front();
       config.ttl_ms = Read<int64_t>(words);
+      config.grace_ms = Read<int64_t>(words);
       adapter.emplace(std::move(config), Read<uint64_t>(words));
     } else {
       LOCKD_CHECK(adapter.has_value(), "the first command must be new");

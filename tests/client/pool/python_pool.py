@@ -1,6 +1,5 @@
 #!/usr/bin/python3
 """The adapter of the Python client's pool. README.md describes its lines."""
-import math
 import sys
 from pathlib import Path
 from random import Random
@@ -36,7 +35,7 @@ def step(pool, outputs, now):
     lines += [f"close {link}" for link in outputs.close] + [f"warn {text}" for text in outputs.warnings]
     outputs.dial, outputs.send, outputs.close, outputs.warnings = [], [], [], []
     lines += [f"use {found.id}"] if found else []
-    print(*lines, "due never" if pool.due_at == NEVER else f"due {math.ceil(pool.due_at * 1e6)}", sep="\n", flush=True)
+    print(*lines, "due never" if pool.due_at == NEVER else f"due {int(pool.due_at * 1e6) + 1}", sep="\n", flush=True)
     return found
 
 
@@ -47,11 +46,14 @@ def main():
         match command:
             case "new":
                 outputs, used = Outputs(), None
-                pool = ConnectionPool(Config(parse_endpoints(words[0]), int(words[1]) / 1000, 10, b""), Random(int(words[2])), outputs)
+                config = Config(parse_endpoints(words[0]), int(words[1]) / 1000, 10, b"", grace=int(words[2]) / 1000)
+                pool = ConnectionPool(config, Random(int(words[3])), outputs)
             case "step":
                 used = step(pool, outputs, now) or used
             case "errors":
                 print("errors", pool.describe_errors(), flush=True)
+            case "wanted":
+                print("wanted", pool.spares_wanted(), flush=True)
             case "search":
                 pool.search(now, hint(*words))
             case "take-back":

@@ -17,7 +17,7 @@ class Record:
     dials: list[str] = field(default_factory=list)  # hosts
     polls: int = 0
     closes: int = 0  # of spares, by the pool
-    warnings: int = 0
+    warnings: list[str] = field(default_factory=list)
     most_open: int = 0
 
 
@@ -29,28 +29,29 @@ class Simulation:
         self.used: Connection | None = None
         self._adapter = adapter
         self._is_silent = False
-        self._due_at: int | None = None
+        self.due_at: int | None = None
         self._has_input = False
-        self.send("new", ",".join(each + PORT for each in endpoints), window // MS, seed)
+        ttl, grace = (window, 0) if seed % 2 else (2 * window, window)
+        self.send("new", ",".join(each + PORT for each in endpoints), ttl // MS, grace // MS, seed)
 
     def send(self, *words: object) -> None:
         self._adapter.send(self.network.now, *words)
         self._has_input = True
 
-    def errors(self) -> str:
-        return self._adapter.ask(self.network.now, "errors", "errors")[0][1]
+    def ask(self, question: str) -> str:
+        return self._adapter.ask(self.network.now, question, question)[0][1]
 
     def run(self, duration: int, on_outcome: Callable[[str, str], bool]) -> bool:
         """Passes each `use NODE`, `fail TEXT` and `follow` to `on_outcome`. Returns true as soon as that does."""
         network, end = self.network, self.network.now + duration
         self._notice_faults()
         for _ in range(_STEPS_MAX):
-            if self._has_input or (self._due_at is not None and network.now >= self._due_at):
+            if self._has_input or (self.due_at is not None and network.now >= self.due_at):
                 if any([on_outcome(*outcome) for outcome in self._step()]):
                     return True
             if network.now >= end:
                 return False
-            network.advance(end if self._due_at is None else min(end, self._due_at))
+            network.advance(end if self.due_at is None else min(end, self.due_at))
         raise AssertionError("the pool never goes to sleep")
 
     def _step(self) -> list[tuple[str, str]]:
@@ -70,9 +71,9 @@ class Simulation:
                 self._use(network.open[rest])
                 outcomes.append((word, self.used.node.name))
             elif word == "warn":
-                record.warnings += 1
+                record.warnings.append(rest)
             elif word == "due":
-                self._due_at = None if rest == "never" else int(rest)
+                self.due_at = None if rest == "never" else int(rest)
             else:
                 outcomes.append((word, rest))
         record.most_open = max(record.most_open, len(network.open))

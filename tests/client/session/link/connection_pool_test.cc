@@ -43,8 +43,8 @@ class ConnectionPoolTest : public testing::Test {
     pool_->OnTime(now_);
     for (const Dial& dial : std::exchange(actions_.dial, {})) dials_[dial.address] = dial.link;
   }
-  // Returns true if the pool takes the connection.
-  bool Hello(uint64_t node, uint64_t leader, uint64_t features = kAllFeatures) {
+  std::optional<ConnectionPool::Found> Hello(uint64_t node, uint64_t leader,
+                                             uint64_t features = kAllFeatures) {
     pb::ServerHello hello;
     hello.set_magic(kClientMagic);
     hello.set_version(1);
@@ -58,7 +58,7 @@ class ConnectionPoolTest : public testing::Test {
     AppendFrame(bytes, {.opcode = Opcode::kHello, .flags = kFlagReply}, hello);
     const LinkId link = dials_.at(std::to_string(node));
     std::ignore = pool_->OnConnected(now_, link, {});
-    return pool_->OnBytes(now_, link, bytes).has_value();
+    return pool_->OnBytes(now_, link, bytes);
   }
 
   FinderOptions options_;
@@ -72,6 +72,14 @@ class ConnectionPoolTest : public testing::Test {
 TEST_F(ConnectionPoolTest, ANodeWhoseClusterHasNotFormedIsUsedIfNoOtherDialIsOpen) {
   Start(/*has_standbys=*/false);
   EXPECT_TRUE(Hello(1, /*leader=*/0, kClientFeatureRelay));
+}
+
+TEST_F(ConnectionPoolTest, ReportsWhereASearchHasEndedAndHowLongTheHandshakeTook) {
+  Start(/*has_standbys=*/false);
+  Pass(100);
+  const std::optional<ConnectionPool::Found> found = Hello(1, /*leader=*/1);
+  EXPECT_EQ(found.value_or(ConnectionPool::Found()).handshake_ns, 100 * kNanosPerMilli);
+  EXPECT_EQ(pool_->found_endpoint(), "1");
 }
 
 TEST_F(ConnectionPoolTest, LearnsOnlyAddressesAndOnlyAFew) {

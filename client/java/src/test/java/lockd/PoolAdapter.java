@@ -26,8 +26,8 @@ public final class PoolAdapter {
   private final Map<Link, Long> polledAt = new HashMap<>();
   private int lastId;
 
-  private PoolAdapter(String endpoints, long windowMs, long seed) {
-    Settings settings = new Settings(Endpoint.parseList(endpoints), windowMs * MILLISECOND, 0, NEVER, null, null, null);
+  private PoolAdapter(String endpoints, long ttlMs, long graceMs, long seed) {
+    Settings settings = new Settings(Endpoint.parseList(endpoints), ttlMs * MILLISECOND, graceMs * MILLISECOND, NEVER, null, null, null);
     // The first numbers of neighbouring seeds are almost equal.
     pool = new ConnectionPool(settings, new Random(new Random(seed).nextLong()), this::dial, text -> print("warn " + text));
   }
@@ -38,7 +38,7 @@ public final class PoolAdapter {
     for (String line = in.readLine(); line != null; line = in.readLine()) {
       String[] words = line.split(" ");
       if (words[1].equals("new")) {
-        adapter = new PoolAdapter(words[2], Long.parseLong(words[3]), Long.parseLong(words[4]));
+        adapter = new PoolAdapter(words[2], Long.parseLong(words[3]), Long.parseLong(words[4]), Long.parseLong(words[5]));
       } else {
         adapter.handle(Long.parseLong(words[0]) * MICROSECOND, words);
       }
@@ -49,6 +49,7 @@ public final class PoolAdapter {
     switch (words[1]) {
       case "step" -> step(now);
       case "errors" -> System.out.println("errors " + pool.describeErrors());
+      case "wanted" -> System.out.println("wanted " + pool.sparesWanted());
       case "search" -> pool.search(hint(words), now);
       case "take-back" -> {
         pool.takeBack(pool.used, now);
