@@ -29,6 +29,7 @@ class ConnectionPoolTest : public testing::Test {
     options_.endpoints = {"1"};
     options_.has_standbys = has_standbys;
     pool_.emplace(options_, 1, actions_, errors_).Start(now_);
+    pool_->set_patience(1'000 * kNanosPerMilli, 2'000 * kNanosPerMilli);
     Pass(0);
   }
   void SetMembers(const std::vector<std::string>& addresses) {
