@@ -61,6 +61,13 @@ def holder_stays_in_its_cluster(run: Run) -> None:
         request.await_result()
         expect_not_granted_by(other, request)
     proxy.reconnect(run.cluster.endpoints[0])
+    # A late reply of the other cluster could otherwise meet a client without holds, which would then follow it.
+    for _ in range(3):
+        request = client.request(run.new_lock(), wait=0)
+        if request.await_result() == "granted":
+            break
+    request.expect_granted()
+    request.release()
     hold.expect_held()
     hold.release()
 

@@ -91,9 +91,12 @@ class ExpiredLeaderTest(unittest.TestCase):
         renewed = (self.first + 1) % 3
         cluster.install(renewed, cluster.ca.node())
         self.assert_serves()
-        status = json.loads(cluster.lockctl("status", "--json", "--endpoints", cluster.endpoints[renewed]).stdout)
-        self.assertIn({"node_id": str(renewed + 1), "role": "leader"},
-                      [{key: each.get(key) for key in ("node_id", "role")} for each in status])
+
+        def leads():  # Until then, the node relays over its trunk.
+            status = json.loads(cluster.lockctl("status", "--json", "--endpoints", cluster.endpoints[renewed]).stdout or "[]")
+            return (str(renewed + 1), "leader") in [(each["node_id"], each.get("role")) for each in status]
+
+        self.assertTrue(eventually(leads))
 
 
 unittest.main()
