@@ -53,7 +53,6 @@ class CoreTestCase(unittest.TestCase):
         self.nodes: dict[str, dict[int, Any]] = {"a": {}}
         self.links: dict[int, str] = {}
         self.hello_times: dict[str, float] = {}  # by host, beyond the round trips
-        self.firewalled: set[str] = set()  # These hosts drop new connections.
         self.backends: Iterator[str] = iter(())
         self.requests: list[tuple[str, int, Any]] = []
         self.in_flight: list[tuple[float, int, Callable[[], None]]] = []
@@ -69,7 +68,7 @@ class CoreTestCase(unittest.TestCase):
             for link, endpoint in outputs.dial:
                 self.links[link] = next(self.backends) if endpoint.host == "balancer" else endpoint.host
                 self.machine.greet(link, LinkIdentity())
-                if self.links[link] in self.nodes.keys() - self.firewalled:
+                if self.links[link] in self.nodes:
                     self.later(self.round_trip, self.machine.connected, link)
             for link, frame in outputs.send:
                 self.serve(link, *parse_request(frame))
@@ -88,8 +87,6 @@ class CoreTestCase(unittest.TestCase):
         self.requests.append((host, opcode, request))
         reply = self.nodes[host].get(opcode) if host in self.nodes else HANG_UP
         reply = (reply(request) if callable(reply) else reply) or REPLIES[opcode]
-        if host in self.firewalled and opcode == wire.HELLO and request.magic:
-            return
         delay = self.round_trip * (3 if opcode == wire.HELLO else 1)  # TCP and TLS come first.
         delay += 0 if opcode in (wire.HELLO, wire.PING, wire.WATCH, wire.STATUS) else self.commit_time
         delay += self.hello_times.get(host, 0) if opcode == wire.HELLO else 0
