@@ -40,13 +40,14 @@ type connectionPool struct {
 	book  addressBook
 	probe clusterProbe
 
-	searchPlan    searchPlan
-	sparePlan     sparePlan
-	choice        connectionChoice
-	outputs       poolOutputs
-	sparePatience time.Duration
-	used          *link // the one that was found last, or nil
-	roundTrip     time.Duration
+	searchPlan     searchPlan
+	sparePlan      sparePlan
+	choice         connectionChoice
+	outputs        poolOutputs
+	sparePatience  time.Duration
+	memberPatience time.Duration
+	used           *link // the one that was found last, or nil
+	roundTrip      time.Duration
 
 	hasWarnedOfVersion bool
 }
@@ -61,7 +62,7 @@ func newConnectionPool(config *Config, random *rand.Rand, outputs poolOutputs) *
 	p.probe = clusterProbe{book: &p.book, outputs: outputs, followAt: never}
 	p.searchPlan = searchPlan{book: &p.book, probe: &p.probe, links: &p.links, random: random, retryAt: -never}
 	p.sparePlan = sparePlan{book: &p.book, links: &p.links, random: random, isSupported: true}
-	p.choice.leaderPatience = min(window/5, leaderPatienceMax)
+	p.memberPatience = clamp(window/5*2, step, memberPatienceMax)
 	return p
 }
 
@@ -305,7 +306,7 @@ func (p *connectionPool) onConnected(l *link, now time.Duration) {
 	l.dueAt = l.since + p.limit(l) + 3*roundTrip
 	pause := step
 	if l.address.isOwn { // The member is busy or frozen, unless a proxy has accepted the connection in vain.
-		pause = clamp(2*p.choice.leaderPatience, step, leaderPatienceMax)
+		pause = p.memberPatience
 	}
 	l.address.dialAt = max(l.address.dialAt, l.since+pause+3*p.roundTrip)
 	patience := overdue
@@ -382,12 +383,11 @@ func (p *connectionPool) evaluate(l *link, mayTake bool, now time.Duration) bool
 	leader, relayAt := p.book.learn(l.hello.Leader, now), never
 	if p.isSearching() && l.isRelay() && leader != nil {
 		p.choice.onHello(l, now)
-		relayAt = p.choice.relayAt(l, leader, p.links, p.searchPlan.beganAt, p.roundTrip)
+		relayAt = p.choice.relayAt(l, leader, p.links, p.roundTrip)
 	}
 	switch {
 	case mayTake && (now >= relayAt || (!l.isRelay() && (p.isSearching() || p.book.leader != nil))):
 		p.remove(l)
-		p.choice.onTaken(l, leader)
 		p.settle(l, now)
 		return true
 	case p.isSearching():

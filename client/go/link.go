@@ -84,6 +84,8 @@ func (l *link) onHello(hello *pb.ServerHello, now time.Duration) {
 	l.isReused = l.hello != nil
 	if !l.isReused {
 		l.address.node, l.roundTrip = hello.NodeId, min((now-l.dialedAt)/2, roundTripMax)
+	} else if hello.Leader.GetNodeId() != l.hello.Leader.GetNodeId() {
+		l.relayAt = -never
 	}
 	l.hello, l.node, l.answeredAt = hello, hello.NodeId, now
 	l.state, l.dueAt, l.overdueAt, l.isUnheard = stateAnswered, never, never, false

@@ -17,7 +17,7 @@ const (
 	leaderPoll        = 500 * time.Millisecond
 	pollTimeout       = 6 * time.Second
 	majorityTrust     = 10 * time.Second
-	leaderPatienceMax = 2 * time.Second
+	memberPatienceMax = 2 * time.Second
 	roundTripMax      = 600 * time.Millisecond
 	sparePauseMin     = 2 * time.Second
 	sparePauseMax     = 20 * time.Second

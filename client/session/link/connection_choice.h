@@ -21,19 +21,14 @@ class ConnectionChoice {
 
   void OnSearch() { named_leader_ = NodeId(); }
   void OnHello(LocalTime now, const NodeHello& hello);
-  void OnTaken(const FoundConnection& found);
-  // The leader may have changed between the hello and the attach.
-  void set_used_leader(NodeId leader) { used_leader_ = leader; }
 
-  // Returns from when the search that began at `began_at` may take this relay.
-  [[nodiscard]] LocalTime RelayAt(const PooledConnection& relay, LocalTime began_at) const;
+  // Returns from when the search may take this relay.
+  [[nodiscard]] LocalTime RelayAt(const PooledConnection& relay) const;
 
  private:
   const PoolTimes& times_;
   const PooledConnections& connections_;
-  bool is_direct_ = false;  // The last search ended at a leader's own address.
-  NodeId used_leader_;      // the node that led then
-  NodeId named_leader_;     // by the last hello of this search that named one
+  NodeId named_leader_;  // by the last hello of this search that named one
   LocalTime named_at_;
 };
 

@@ -108,7 +108,6 @@ void ConnectionPool::OnMembers(LocalTime now, const std::vector<Member>& members
   wakeup_ = LocalTime();
   used_.leader = leader.node;
   used_.leader_address = leader.address;
-  choice_.set_used_leader(leader.node);
   book_.SetMembers(now, members);
   book_.SetLeader(now, leader);
 }
@@ -226,8 +225,7 @@ std::string ConnectionPool::OnConnected(LocalTime now, LinkId link, const LinkId
   if (Address* const address = book_.Find(dial->address)) {
     // A member that has accepted a connection is busy or frozen, unless a proxy has done so in vain.
     const int64_t pause_ns =
-        std::clamp(address->is_own ? 2 * times_.leader_patience_ns : 0, kStepMs * kNanosPerMilli,
-                   kLeaderPatienceMsMax * kNanosPerMilli);
+        std::max(address->is_own ? times_.member_patience_ns : 0, kStepMs * kNanosPerMilli);
     const LocalTime hello_at = dial->since + 3 * times_.round_trip_ns;
     address->dial_at = std::max(address->dial_at, hello_at + pause_ns);
     dial->overdue_at = MayBePaused() ? hello_at + pause_ns : AddMs(hello_at, kOverdueMs);
@@ -312,8 +310,7 @@ bool ConnectionPool::IsUsable(LocalTime now, const Connection& connection) const
   if (hello.leader_address.empty()) {
     return !hello.offers_poll && connections_.size() == 1;  // Its error will explain the outage.
   }
-  return hello.offers_relay &&
-         (!hello.offers_poll || now >= choice_.RelayAt(connection, search_.began_at()));
+  return hello.offers_relay && (!hello.offers_poll || now >= choice_.RelayAt(connection));
 }
 
 ConnectionPool::Found ConnectionPool::Take(LocalTime now, Connection& connection) {
@@ -322,7 +319,6 @@ ConnectionPool::Found ConnectionPool::Take(LocalTime now, Connection& connection
   connections_.remove_if([&connection](const Connection& each) { return &each == &connection; });
   found.decoder.set_frame_bytes_max(kClientFrameBytesMax);
   used_ = found.hello;
-  choice_.OnTaken(found);
   if (book_.PutLast(found.address, random_)) found_endpoint_ = found.address;
   Settle(now);
   return found;
@@ -360,7 +356,7 @@ LocalTime ConnectionPool::PollAt(LocalTime now, const Connection& spare) const {
   if (hello.leader_address.empty()) return now;  // The node holds a poll until it knows a leader.
   // A node that counts the connection as a spare announces the next leader by itself.
   const LocalTime poll_at = AddMs(now, hello.is_spare ? kLeaderPollMs : kStepMs);
-  const LocalTime relay_at = choice_.RelayAt(spare, search_.began_at());
+  const LocalTime relay_at = choice_.RelayAt(spare);
   return relay_at > now ? std::min(poll_at, relay_at) : poll_at;
 }
 

@@ -102,9 +102,9 @@ class ConnectionPool {
   void set_cluster_id(ClusterId cluster_id) { cluster_id_ = cluster_id; }
   void set_round_trip_ns(int64_t ns) { times_.round_trip_ns = ns; }
   // See PoolTimes.
-  void set_patience(int64_t spare_ns, int64_t leader_ns) {
+  void set_patience(int64_t spare_ns, int64_t member_ns) {
     times_.spare_patience_ns = spare_ns;
-    times_.leader_patience_ns = leader_ns;
+    times_.member_patience_ns = member_ns;
   }
   // Returns the endpoint at which a search has last ended, or an empty string.
   [[nodiscard]] const std::string& found_endpoint() const { return found_endpoint_; }

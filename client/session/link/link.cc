@@ -31,7 +31,7 @@ Link::Link(SessionContext& context, std::string nonce, uint64_t seed, LocalTime 
       last_control_id_(used.control_id) {
   LOCKD_CHECK(nonce_.size() == kNonceBytes, "a nonce of ", nonce_.size(), " bytes");
   pool_.set_cluster_id(context.config.cluster_id);
-  pool_.set_patience(timeouts_.spare_patience_ns, timeouts_.patience_ns);
+  pool_.set_patience(timeouts_.spare_patience_ns, timeouts_.member_patience_ns);
   pool_.Start(now);
 }
 

@@ -21,7 +21,6 @@ std::optional<NodeHello> ParseHello(const FrameView& frame) {
                    .node = NodeId{hello.node_id()},
                    .leader = NodeId{leader.node_id()},
                    .leader_address = follows ? leader.client_address() : "",
-                   .own_address = follows ? "" : leader.client_address(),
                    .offers_relay = has(kClientFeatureRelay),
                    .offers_poll = has(kClientFeatureLeaderPoll),
                    .is_spare = has(kClientFeatureSpare),

@@ -20,7 +20,6 @@ struct NodeHello {
   NodeId node{};
   NodeId leader{};               // zero if the node knows none
   std::string leader_address{};  // empty unless another node leads
-  std::string own_address{};     // empty unless this node leads
   bool offers_relay = false;
   bool offers_poll = false;
   bool is_spare = false;     // The node counts the connection apart until its next request.

@@ -27,6 +27,7 @@ void PooledConnection::OnConnected(LocalTime now, const PoolTimes& times) {
 }
 
 void PooledConnection::OnHello(LocalTime now, NodeHello said) {
+  if (said.leader != hello.leader) relay_at = LocalTime();
   hello = std::move(said);
   hello.is_repeated = has_answered();
   if (!hello.is_repeated) {

@@ -32,7 +32,7 @@ struct PoolTimes {
   int64_t connect_timeout_ms = 0;
   int64_t round_trip_ns = 0;
   int64_t spare_patience_ns = 0;   // for a spare's first reply, before a search dials
-  int64_t leader_patience_ns = 0;  // for a node that has accepted a connection
+  int64_t member_patience_ns = 0;  // for a member that has accepted a connection
 };
 
 // What the caller gets when it takes a connection.

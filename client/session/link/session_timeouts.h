@@ -43,9 +43,8 @@ struct SessionTimeouts {
   // How long a single reply may take, even if other frames arrive.
   int64_t answer_ns;
 
-  // How long a search waits for a leader that has accepted a connection, before it takes a relay.
-  int64_t patience_ns;
-
+  // How long a search waits for a member that has accepted a connection, before it dials it again.
+  int64_t member_patience_ns;
   // How long a search waits for a spare's first reply before it dials.
   int64_t spare_patience_ns;
   // The minimum time that the node of a taken standby gets to attach the session. That node serves

@@ -47,7 +47,7 @@ class Commands:
     def connect(self, node="a"):
         self.search()
         self._simulation.run(3000 * MS + 6 * self._network.round_trip, lambda word, rest: False)
-        assert self._simulation.used and self._simulation.used.node.name == node, "the client does not use that node"
+        self.uses(node)
         self.count()
 
     def spares(self, budget):
@@ -159,6 +159,9 @@ class Commands:
     def most_open(self, number):
         self._expect(self._simulation.record.most_open, number, "connections were open at once")
 
+    def uses(self, node):
+        assert self._simulation.used and self._simulation.used.node.name == node, "the session does not use that node"
+
     def open(self, *nodes):
         found = sorted(each.node.name for each in self._network.open.values() if each.is_spare or each is self._simulation.used)
         assert found == sorted(nodes), f"the client has connections to {' '.join(found)}"
@@ -176,7 +179,7 @@ class Commands:
 
     def _await(self, wanted: tuple[str, str] | None, time: str, via: str = "") -> None:
         def on_outcome(word: str, rest: str) -> bool:
-            is_wanted = wanted is not None and word == wanted[0] and (rest == wanted[1] or (word == "fail" and wanted[1] in rest))
+            is_wanted = wanted is not None and word == wanted[0] and (wanted[1] in rest if word == "fail" else rest in wanted[1].split("|"))
             elapsed = self._network.now - started
             is_allowed = elapsed >= least if is_wanted else word == "use" and rest in via.split(",")
             assert is_allowed, f"`{word} {rest}` came after {elapsed / MS} ms"

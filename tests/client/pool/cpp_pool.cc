@@ -34,7 +34,7 @@ class PoolAdapter {
   PoolAdapter(SessionConfig config, uint64_t seed)
       : config_(std::move(config)), pool_(config_, seed, actions_, errors_) {
     const SessionTimeouts timeouts(config_);
-    pool_.set_patience(timeouts.spare_patience_ns, timeouts.patience_ns);
+    pool_.set_patience(timeouts.spare_patience_ns, timeouts.member_patience_ns);
   }
 
   void Handle(LocalTime now, const std::string& command, std::istream& words) {

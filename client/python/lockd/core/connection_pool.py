@@ -35,9 +35,9 @@ class ConnectionPool:
         self.probe = ClusterProbe(self.book, outputs)
         self._search = SearchPlan(self.book, self.probe, self.links.values(), random)
         self._spares = SparePlan(self.book, self.links.values(), random)
-        self._leader_patience = min(config.silence_max / 5, timers.LEADER_PATIENCE_MAX)
+        self._member_patience = clamp(config.silence_max * 2 / 5, STEP, timers.MEMBER_PATIENCE_MAX)
         self._spare_patience = min(config.silence_max / 10, timers.OVERDUE)
-        self._choice = ConnectionChoice(self._leader_patience)
+        self._choice = ConnectionChoice()
         self._outputs = outputs
         self._link_ids = itertools.count(1)
         self._used: Link | None = None  # the link that was found last
@@ -213,7 +213,7 @@ class ConnectionPool:
         round_trip = max(min(now - dial.since, timers.ROUND_TRIP_MAX), self._round_trip)
         dial.due_at = dial.since + self._limit(dial) + 3 * round_trip
         # A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
-        pause = clamp(2 * self._leader_patience if dial.address.is_own else 0, STEP, timers.LEADER_PATIENCE_MAX)
+        pause = self._member_patience if dial.address.is_own else STEP
         dial.address.dial_at = max(dial.address.dial_at, dial.since + pause + 3 * self._round_trip)
         dial.overdue_at = dial.since + (pause if self._may_be_paused() else timers.OVERDUE) + 3 * self._round_trip
 
@@ -262,10 +262,9 @@ class ConnectionPool:
         relay_at = NEVER
         if is_searching and link.is_relay and leader:
             self._choice.on_hello(link, now)
-            relay_at = self._choice.relay_at(link, leader, self.links.values(), self._search.began_at, self._round_trip)
+            relay_at = self._choice.relay_at(link, leader, self.links.values(), self._round_trip)
         if may_take and (now >= relay_at or (not link.is_relay and (is_searching or self.book.leader))):
             del self.links[link.id]
-            self._choice.on_taken(link, leader)
             self.settle(link, now)
             return True
         if is_searching:

@@ -96,6 +96,8 @@ class Link:
         if not self.is_reused:
             self.address.node = hello.node_id
             self.round_trip = min((now - self.dialed_at) / 2, timers.ROUND_TRIP_MAX)
+        elif hello.leader.node_id != self.hello.leader.node_id:
+            self.relay_at = -NEVER
         self.hello, self.node = hello, hello.node_id
         self.is_relay = hello.leader.node_id != hello.node_id
         self.state, self.due_at, self.overdue_at, self.is_unheard = State.ANSWERED, NEVER, NEVER, False

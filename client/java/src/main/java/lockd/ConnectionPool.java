@@ -33,10 +33,11 @@ final class ConnectionPool {
 
   private final SearchPlan search;
   private final SparePlan spares;
-  private final ConnectionChoice choice;
+  private final ConnectionChoice choice = new ConnectionChoice();
   private final Consumer<Link> connect;
   private final Consumer<String> warn;
   private final long sparePatience;
+  private final long memberPatience;
   private long roundTrip;
   private boolean hasWarnedOfVersion;
 
@@ -46,7 +47,7 @@ final class ConnectionPool {
     probe = new ClusterProbe(book, warn);
     search = new SearchPlan(book, probe, links, random);
     spares = new SparePlan(book, links, random);
-    choice = new ConnectionChoice(settings.outageMax());
+    memberPatience = Timers.clamp(settings.outageMax() / 5 * 2, STEP, Timers.MEMBER_PATIENCE_MAX);
     sparePatience = Math.min(settings.outageMax() / 10, Timers.OVERDUE);
     this.connect = connect;
     this.warn = warn;
@@ -222,7 +223,7 @@ final class ConnectionPool {
     // A new client has measured no round trip yet, so the connect serves as one.
     dial.dueAt = dial.since + limit(dial) + 3 * Math.max(Math.min(now - dial.since, Timers.ROUND_TRIP_MAX), roundTrip);
     // A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
-    long pause = Timers.clamp(dial.address.isOwn ? 2 * choice.leaderPatience : 0, STEP, Timers.LEADER_PATIENCE_MAX);
+    long pause = dial.address.isOwn ? memberPatience : STEP;
     dial.address.dialAt = Math.max(dial.address.dialAt, dial.since + pause + 3 * roundTrip);
     dial.overdueAt = dial.since + (mayBePaused() ? pause : Timers.OVERDUE) + 3 * roundTrip;
   }
@@ -329,10 +330,9 @@ final class ConnectionPool {
     long relayAt = NEVER;
     if (isSearching() && !link.hello.isLeader() && leader != null) {
       choice.onHello(link, now);
-      relayAt = choice.relayAt(link, leader, links, search.beganAt, roundTrip);
+      relayAt = choice.relayAt(link, leader, links, roundTrip);
     }
     if (mayTake && (now >= relayAt || (link.hello.isLeader() && (isSearching() || book.leader != null)))) {
-      choice.onTaken(link, leader);
       settle(link, now);
       links.remove(link);
       return true;

@@ -82,6 +82,7 @@ final class Link {
 
   void onHello(Reply.Hello reply, long now) {
     isReused = hello != null;
+    if (isReused && reply.leaderId() != hello.leaderId()) relayAt = -NEVER;
     hello = reply;
     node = reply.nodeId();
     if (!isReused) {
