@@ -233,8 +233,9 @@ NodeReader::Attempt NodeReader::OnError(absl::string_view payload) {
 }
 
 bool NodeReader::FallsBack(absl::string_view denial) {
-  if (loop_.tls == nullptr || !loop_.tls->IsPrincipalUnproven(credentials_)) return false;
-  if (std::exchange(has_fallen_back_, true)) return false;
+  if (loop_.tls == nullptr || std::exchange(has_fallen_back_, true)) return false;
+  if (loop_.tls->HasNewerToken(credentials_)) return true;
+  if (!loop_.tls->IsPrincipalUnproven(credentials_)) return false;
   loop_.tls->OnDenied(credentials_, denial);
   return true;
 }

@@ -117,7 +117,7 @@ class NodeReader final : public std::enable_shared_from_this<NodeReader>,
   [[nodiscard]] std::chrono::milliseconds attempt_timeout() const;
   boost::asio::awaitable<bool> Receive(FrameView* frame);
   Attempt OnError(absl::string_view payload);
-  // Returns true if the denied request should be repeated with the previous credentials.
+  // Returns true if the denied request should be repeated with other credentials.
   bool FallsBack(absl::string_view denial);
   bool Fail(absl::string_view why, Permanence permanence = Permanence::kTransient);
   // Returns true if the client has never worked, and no retry can change that.

@@ -147,6 +147,12 @@ void SessionLinks::OnFilesChecked(LocalTime now) {
   awaits_check_ = false;
   const CredentialSet newest = loop_.tls->Newest();
   if (std::exchange(newest_, newest) != newest) session_.pool().OnNewCredentials(now);
+  // Unlike a certificate, an access token is checked at each request.
+  for (const auto& [link, entry] : entries_) {
+    if (session_.IsAttachedOn(link) &&
+        entry.connection->credentials().used[kTokenFile] != newest[kTokenFile])
+      session_.pool().ReplaceUsed(now, session_.server_address());
+  }
   for (auto& [link, entry] : entries_) {
     if (!entry.is_answered || session_.Uses(link)) continue;
     if (newest == entry.connection->credentials().used) continue;

@@ -383,7 +383,9 @@ func (c *Client) onReply(l *link, f frame) {
 		return
 	}
 	refusal, _ := f.message.(*pb.Error)
-	if code := refusal.GetCode(); code == pb.ErrorCode_ERROR_CODE_NOT_LEADER || code == pb.ErrorCode_ERROR_CODE_UNAVAILABLE {
+	switch refusal.GetCode() {
+	// No other process knows the session's nonce, so a late attach of this client causes STALE_EPOCH.
+	case pb.ErrorCode_ERROR_CODE_NOT_LEADER, pb.ErrorCode_ERROR_CODE_UNAVAILABLE, pb.ErrorCode_ERROR_CODE_STALE_EPOCH:
 		c.onLeaderLost(l, string(refusal.Message), hintOf(refusal))
 		return
 	}
@@ -421,8 +423,7 @@ func (c *Client) onStatus(reply proto.Message) {
 	}
 }
 
-// needsOtherLink reports whether the client must reconnect and repeat its requests. That includes
-// STALE_EPOCH: no other process knows the session's nonce, so a late attach of this client caused it.
+// needsOtherLink reports whether the client must reconnect and repeat its requests.
 func needsOtherLink(refusal *pb.Error) bool {
 	switch refusal.Code {
 	case pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED,

@@ -6,11 +6,12 @@ import "time"
 // docs/reference/protocol.md). The leader is taken at once. A relay may have to wait, because the
 // later move to the leader costs a handshake.
 type connectionChoice struct {
+	usedNode uint64 // before this search
 	namedLeader uint64 // by the last hello of this search that named one
 	namedAt     time.Duration
 }
 
-func (c *connectionChoice) onSearch() { c.namedLeader = 0 }
+func (c *connectionChoice) onSearch(usedNode uint64) { c.usedNode, c.namedLeader = usedNode, 0 }
 
 // onHello records a hello that arrives during a search, and names another node as the leader.
 func (c *connectionChoice) onHello(l *link, now time.Duration) {
@@ -27,11 +28,11 @@ func (c *connectionChoice) relayAt(relay *link, leader *address, links []*link, 
 	if !relay.offers(featurePoll) { // The connection cannot be kept for later.
 		return -never
 	}
-	isInReach := leader != relay.address && some(links, func(l *link) bool {
+	isInReach := c.namedLeader == c.usedNode || some(links, func(l *link) bool {
 		return l.state != stateDialing && (l.node == c.namedLeader || l.address == leader)
 	})
 	var wait time.Duration
-	if isInReach {
+	if isInReach && leader != relay.address {
 		wait = step + 3*roundTrip
 	}
 	return max(c.namedAt+wait, relay.relayAt)

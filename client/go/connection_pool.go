@@ -131,7 +131,7 @@ func (p *connectionPool) search(hint *pb.LeaderHint, now time.Duration) {
 		p.searchPlan.backOff(p.used.address, now)
 	}
 	p.mode = modeSearching
-	p.choice.onSearch()
+	p.choice.onSearch(p.sparePlan.usedNode)
 	pollAt := p.searchPlan.begin(p.used, isFirst, now)
 	for _, l := range p.links {
 		if l.state == stateSpare {
@@ -232,6 +232,13 @@ func (p *connectionPool) onNewCredentials(now time.Duration) {
 // replace dials the spare's node once more. The spare stays unless the new connection answers.
 func (p *connectionPool) replace(spare *link) { spare.isOutdated, p.dueAt = true, -never }
 
+// replaceUsed dials the address of the link in use. step returns the new link if it works.
+func (p *connectionPool) replaceUsed(now time.Duration) {
+	if p.mode == modeSettled {
+		p.dial(p.used.address, now).isSuccessor, p.dueAt = true, now
+	}
+}
+
 // Dials
 
 // startDials returns the time of the next dial.
@@ -262,7 +269,7 @@ func (p *connectionPool) startDials(now time.Duration) time.Duration {
 	return dueAt
 }
 
-func (p *connectionPool) dial(a *address, now time.Duration) {
+func (p *connectionPool) dial(a *address, now time.Duration) *link {
 	l, longDialsMax := newLink(a, now), 1
 	if a.isOwn || !p.isSearching() {
 		l.node = a.node
@@ -288,6 +295,7 @@ func (p *connectionPool) dial(a *address, now time.Duration) {
 		a.dialAt = p.sparePlan.nextDialAt(a, now)
 	}
 	p.outputs.startDial(l)
+	return l
 }
 
 // limit returns the time from the dial to the hello, without the round trips.
@@ -385,13 +393,21 @@ func (p *connectionPool) evaluate(l *link, mayTake bool, now time.Duration) bool
 		p.choice.onHello(l, now)
 		relayAt = p.choice.relayAt(l, leader, p.links, p.roundTrip)
 	}
+	isUsable := now >= relayAt || (!l.isRelay() && (p.isSearching() || p.book.leader != nil))
+	isSuccessor := l.isSuccessor && !p.isSearching()
+	l.isSuccessor = false
+	if isSuccessor {
+		isUsable = l.maySucceed(p.used)
+	}
 	switch {
-	case mayTake && (now >= relayAt || (!l.isRelay() && (p.isSearching() || p.book.leader != nil))):
+	case mayTake && isUsable:
 		p.remove(l)
 		p.settle(l, now)
 		return true
 	case p.isSearching():
 		p.keepSearching(l, leader, relayAt, now)
+	case isSuccessor:
+		p.close(l)
 	case l.offers(featureSpare):
 		p.keep(l, never)
 	case l.isReused:

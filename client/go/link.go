@@ -50,6 +50,7 @@ type link struct {
 	isAwaited  bool          // The node has begun to answer, so a second dial would not help.
 	isUnheard  bool          // It is a spare, and has not answered in this search.
 	isOutdated bool          // A connection with newer credentials should replace it.
+	isSuccessor bool // It should replace the link in use.
 }
 
 // A request awaits its reply, which is a *pb.Error or has the type in messageOf. If the link
@@ -75,6 +76,12 @@ func (l *link) offers(feature uint64) bool { return l.hello.Features&feature != 
 
 // isRelay reports whether the node would have to forward requests to the leader.
 func (l *link) isRelay() bool { return l.hello.Leader.GetNodeId() != l.hello.NodeId }
+
+// maySucceed reports whether a session can move here. It belongs to its principal, if it has one.
+func (l *link) maySucceed(used *link) bool {
+	principal, before := string(l.hello.Principal), string(used.hello.Principal)
+	return l.hello.Leader.GetNodeId() != 0 && principal != "" && (principal == before || before == "")
+}
 
 func (l *link) onPolled(patience, now time.Duration) {
 	l.state, l.since, l.overdueAt, l.dueAt = statePolled, now, now+patience, now+pollTimeout+l.roundTrip

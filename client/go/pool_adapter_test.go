@@ -72,6 +72,8 @@ func (a *poolAdapter) handle(now time.Duration, command string, words []string) 
 		a.pool.setBudget(number(0))
 	case "credentials":
 		a.pool.onNewCredentials(now)
+	case "replace-used":
+		a.pool.replaceUsed(now)
 	case "replace":
 		a.pool.replace(a.links[number(0)])
 	case "connected":

@@ -68,6 +68,7 @@ func (s *sparePlan) surplus() (surplus []*link) {
 	for _, l := range *s.links {
 		isDial := l.hello == nil
 		switch {
+		case l.isSuccessor:
 		case !isDial && !l.offers(featureSpare):
 			surplus = append(surplus, l)
 		case s.book.isLeaders(nil, l.node) || (isDial && l.address == s.book.leader):

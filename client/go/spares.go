@@ -7,8 +7,8 @@ import (
 
 const reviewInterval = time.Second
 
-// spares tells a client's pool how many spare connections it may keep, and which one has outdated
-// credentials. Client.mu guards it.
+// spares tells a client's pool how many spare connections it may keep, and which connections have
+// outdated credentials. Client.mu guards it.
 type spares struct {
 	client      *Client
 	random      *rand.Rand
@@ -23,7 +23,15 @@ type spares struct {
 // cheap, and a client keeps no spares.
 func (s *spares) review(now time.Duration) {
 	c := s.client
-	if c.session == nil || (c.config.TLS == nil && c.config.CAFile == "") {
+	mayKeep := c.session != nil && (c.config.TLS != nil || c.config.CAFile != "")
+	if now >= s.checkAt {
+		s.checkAt = now + jitter(s.random, credentialsCheck)
+		if (mayKeep && c.pool.sparesWanted() > 0) || (c.link != nil && c.link.identity.token != nil) {
+			s.checkAt = never
+			c.spawn(s.replaceOutdated)
+		}
+	}
+	if !mayKeep {
 		if s.reviewAt != never {
 			s.reviewAt = never
 			c.pool.setBudget(s.budget.ask(0, false, now))
@@ -37,18 +45,11 @@ func (s *spares) review(now time.Duration) {
 		s.reviewAt = now + reviewInterval
 		c.pool.setBudget(s.budget.ask(c.pool.sparesWanted(), now < s.holderUntil, now))
 	}
-	if now >= s.checkAt {
-		s.checkAt = now + jitter(s.random, credentialsCheck)
-		if c.pool.sparesWanted() > 0 {
-			s.checkAt = never
-			c.spawn(s.replaceOutdatedSpare)
-		}
-	}
 }
 
-// replaceOutdatedSpare has its own goroutine, because reading files can block. Each spare gets one
+// replaceOutdated has its own goroutine, because reading files can block. Each spare gets one
 // attempt for each change of the files, because the nodes may refuse the new ones.
-func (s *spares) replaceOutdatedSpare() {
+func (s *spares) replaceOutdated() {
 	c := s.client
 	newest := c.dialer.reloadQuietly()
 	c.mu.Lock()
@@ -57,6 +58,9 @@ func (s *spares) replaceOutdatedSpare() {
 	if newest != s.newest {
 		s.newest = newest
 		c.pool.onNewCredentials(c.clock())
+	}
+	if c.link != nil && c.link.identity.token != newest.token { // Unlike a certificate, it is checked at each request.
+		c.pool.replaceUsed(c.clock())
 	}
 	for _, l := range c.pool.links {
 		if l.state == stateSpare && l.versionsTried != newest {

@@ -245,6 +245,11 @@ void ClientTls::OnAccepted(const DialCredentials& dial) {
   for (const CredentialKind kind : kEveryKind) sources_[kind].versions.OnAccepted(dial.used[kind]);
 }
 
+bool ClientTls::HasNewerToken(const DialCredentials& dial) {
+  Reload(/*is_quiet=*/true);
+  return dial.used[kTokenFile] != sources_[kTokenFile].versions.newest();
+}
+
 bool ClientTls::IsPrincipalUnproven(const DialCredentials& dial) const {
   const CredentialKind kind = principal_kind();
   return sources_[kind].versions.IsUnproven(dial.used[kind]);

@@ -78,6 +78,8 @@ class ClientTls {
   // Records that the cluster has served a request on the connection.
   void OnAccepted(const DialCredentials& dial);
 
+  // Reloads, and returns true if the connection does not have the newest access token.
+  [[nodiscard]] bool HasNewerToken(const DialCredentials& dial);
   // Returns true if the credential that names the principal is new, and has not worked yet.
   [[nodiscard]] bool IsPrincipalUnproven(const DialCredentials& dial) const;
   // Returns true if there is another version of that credential.

@@ -332,7 +332,10 @@ bool SessionFsm::OnOperationReply(LocalTime now, const FrameView& frame) {
     link_.OnLeaderError(now, error);
     return true;
   }
-  if (error.code() == pb::ERROR_CODE_STALE_EPOCH) return link_.OnStaleEpoch();
+  if (error.code() == pb::ERROR_CODE_STALE_EPOCH) {
+    link_.OnStaleEpoch(now);
+    return true;
+  }
   return operations_.OnError(now, *request, error);
 }
 

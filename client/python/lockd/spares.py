@@ -1,4 +1,4 @@
-"""Tells a client's pool how many spare connections it may keep, and which one has outdated credentials."""
+"""Tells a client's pool how many spare connections it may keep, and which connections have outdated credentials."""
 import _thread
 import contextlib
 import random
@@ -30,7 +30,8 @@ class Spares:
     def __init__(self, machine: Machine, identity: Identity, transports: dict[int, Transport]) -> None:
         self.budget = SpareBudget()
         self._machine, self._identity, self._transports = machine, identity, transports
-        self._review_at = self._check_at = NEVER  # while the client has no session
+        self._review_at = self._check_at = NEVER  # while the client uses neither a session nor an access token
+        self._had_session = False  # at the last review
         self._holder_until = -NEVER
         self._newest = identity.newest()  # at the last check
         self._is_reading = False
@@ -42,19 +43,21 @@ class Spares:
         if has_holds:  # A client that takes and releases locks all the time should not gain and lose its spares.
             self._holder_until = now + timers.HOLDER_MEMORY
         has_session = self._identity.has_tls and machine.has_session()
-        if now < self._review_at and has_session == (self._review_at != NEVER):
+        has_credentials = has_session or bool(machine.access_token)
+        if now < self._review_at and has_session == self._had_session and has_credentials == (self._review_at != NEVER):
             return self._review_at
+        self._had_session = has_session
         wanted = machine.pool.spares_wanted() if has_session else 0
         machine.pool.set_budget(self.budget.ask(wanted, now < self._holder_until, now))
         if self._has_changed is not None:
             self._on_files_read(now)
-        if now >= self._check_at and not self._is_reading and has_session:
+        if now >= self._check_at and not self._is_reading and has_credentials:
             with contextlib.suppress(RuntimeError):  # The process cannot start another thread.
                 _native_thread_starter()(self._read_files, ())
                 self._is_reading = True
         if now >= self._check_at or self._review_at == NEVER:
             self._check_at = now + timers.CREDENTIALS_CHECK * random.SystemRandom().uniform(0.5, 1)
-        self._review_at = now + _REVIEW_INTERVAL if has_session else NEVER
+        self._review_at = now + _REVIEW_INTERVAL if has_credentials else NEVER
         return self._review_at
 
     def _read_files(self) -> None:
@@ -70,6 +73,8 @@ class Spares:
         if newest != self._newest:
             self._newest = newest
             pool.on_new_credentials(now)
+        if self._machine.access_token not in (b"", *newest[2].content):  # Unlike a certificate, it is checked at each request.
+            pool.replace_used(now)
         for link in pool.links.values():
             if link.state is State.SPARE and self._transports[link.id].versions_tried != newest:
                 self._transports[link.id].versions_tried = newest

@@ -20,7 +20,8 @@ LocalTime ConnectionChoice::RelayAt(const PooledConnection& relay) const {
            (each.hello.node == hello.leader || each.address == hello.leader_address);
   };
   const bool is_in_reach =
-      hello.leader_address != relay.address && std::ranges::any_of(connections_, reaches_leader);
+      hello.leader_address != relay.address &&
+      (hello.leader == used_node_ || std::ranges::any_of(connections_, reaches_leader));
   const int64_t wait_ns = is_in_reach ? kStepMs * kNanosPerMilli + 3 * times_.round_trip_ns : 0;
   return std::max(named_at_ + wait_ns, relay.relay_at);
 }

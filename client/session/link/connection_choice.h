@@ -19,7 +19,10 @@ class ConnectionChoice {
   ConnectionChoice(const PoolTimes& times, const PooledConnections& connections)
       : times_(times), connections_(connections) {}
 
-  void OnSearch() { named_leader_ = NodeId(); }
+  void OnSearch(NodeId used_node) {
+    used_node_ = used_node;
+    named_leader_ = NodeId();
+  }
   void OnHello(LocalTime now, const NodeHello& hello);
 
   // Returns from when the search may take this relay.
@@ -28,6 +31,7 @@ class ConnectionChoice {
  private:
   const PoolTimes& times_;
   const PooledConnections& connections_;
+  NodeId used_node_;     // before this search
   NodeId named_leader_;  // by the last hello of this search that named one
   LocalTime named_at_;
 };

@@ -11,6 +11,15 @@
 #include "protocol/opcode.h"
 
 namespace lockd::client {
+namespace {
+
+// A session belongs to its principal, if it has one.
+bool MaySucceed(const NodeHello& hello, const NodeHello& used) {
+  return !hello.leader.is_zero() && !hello.principal.empty() &&
+         (hello.principal == used.principal || used.principal.empty());
+}
+
+}  // namespace
 
 ConnectionPool::ConnectionPool(const FinderOptions& options, uint64_t seed, LinkActions& actions,
                                EndpointErrors& errors)
@@ -75,7 +84,7 @@ void ConnectionPool::BeginSearch(LocalTime polls_start_at) {
   mode_ = Mode::kSearching;
   wakeup_ = LocalTime();
   polls_start_at_ = polls_start_at;
-  choice_.OnSearch();
+  choice_.OnSearch(used_.node);
   CloseIf([](const Connection& each) { return each.state == State::kQueued; });
   for (Connection& connection : connections_) {
     connection.is_unheard = connection.state == State::kIdle;
@@ -136,6 +145,13 @@ void ConnectionPool::Replace(LinkId link) {
   if (Connection* const spare = Touch(link)) spare->is_outdated = true;
 }
 
+void ConnectionPool::ReplaceUsed(LocalTime now, absl::string_view address) {
+  Address* const used = book_.Find(address);
+  if (mode_ != Mode::kSettled || used == nullptr) return;
+  wakeup_ = LocalTime();
+  StartDial(now, *used).is_successor = true;
+}
+
 void ConnectionPool::OnNewCredentials(LocalTime now) {
   wakeup_ = LocalTime();
   spares_.EndRefusals(now);
@@ -166,7 +182,7 @@ LocalTime ConnectionPool::StartDials(LocalTime now) {
   }
 }
 
-void ConnectionPool::StartDial(LocalTime now, Address& address) {
+PooledConnection& ConnectionPool::StartDial(LocalTime now, Address& address) {
   const int64_t peers = book_.PeersOf(address);
   Connection& dial = connections_.emplace_back(Connection{{++last_link_, address.name}});
   if (address.is_own || !is_searching()) dial.hello.node = address.node;
@@ -176,6 +192,7 @@ void ConnectionPool::StartDial(LocalTime now, Address& address) {
   actions_.dial.push_back({.link = dial.link, .address = dial.address});
   address.is_tried = true;
   address.dial_at = is_searching() ? AddMs(now, peers * kStepMs) : spares_.NextDialAt(now, address);
+  return dial;
 }
 
 void ConnectionPool::StartClock(LocalTime now, Connection& dial) const {
@@ -275,8 +292,10 @@ std::optional<ConnectionPool::Found> ConnectionPool::OnBytes(LocalTime now, Link
     if (address != nullptr && !connection->has_answered()) address->node = hello->node;
     choice_.OnHello(now, *hello);
     connection->OnHello(now, *std::move(hello));
-    if (IsUsable(now, *connection)) return Take(now, *connection);
-    KeepOrClose(now, *connection);
+    const bool is_successor = std::exchange(connection->is_successor, false) && !is_searching();
+    if (is_successor ? MaySucceed(connection->hello, used_) : IsUsable(now, *connection))
+      return Take(now, *connection);
+    is_successor ? Close(link) : KeepOrClose(now, *connection);
   }
   return std::nullopt;
 }

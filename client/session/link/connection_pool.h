@@ -75,6 +75,8 @@ class ConnectionPool {
   [[nodiscard]] LinkId Adopt(LocalTime now, const std::string& address);
   // Dials the node of this spare once more. The spare stays unless the new connection answers.
   void Replace(LinkId link);
+  // Dials `address`, that of the connection in use, and offers the new connection if it works.
+  void ReplaceUsed(LocalTime now, absl::string_view address);
   // Ends the pauses after refusals, because the nodes may accept the new credentials.
   void OnNewCredentials(LocalTime now);
   // Returns true if a spare would announce a new leader, and none has done so.
@@ -120,7 +122,7 @@ class ConnectionPool {
 
   // Returns the time of the next dial.
   [[nodiscard]] LocalTime StartDials(LocalTime now);
-  void StartDial(LocalTime now, Address& address);
+  Connection& StartDial(LocalTime now, Address& address);
   void StartClock(LocalTime now, Connection& dial) const;
   [[nodiscard]] int64_t DialsTo(absl::string_view address) const;
   [[nodiscard]] bool MayBePaused() const;

@@ -91,9 +91,9 @@ class Link {
   // Handles NOT_LEADER or UNAVAILABLE in the reply to any request.
   void OnLeaderError(LocalTime now, const pb::Error& error);
   // Handles STALE_EPOCH: the session has since been attached on another connection. If only another
-  // client can have attached it, ends the session on this client and returns true. Returns false if
-  // the cause may be a delayed attach of this client.
-  bool OnStaleEpoch();
+  // client can have attached it, ends the session on this client. If the cause may be a delayed
+  // attach of this client, attaches again, if possible on the same connection.
+  void OnStaleEpoch(LocalTime now);
 
   // Returns the message of a denial that the link has answered with a retry, and forgets it.
   [[nodiscard]] std::optional<std::string> TakeDenial() {

@@ -246,7 +246,8 @@ bool Link::OnError(LocalTime now, const Control& control, const pb::Error& error
       context_.OnEnded("the cluster reports that the session has ended");
       return true;
     case pb::ERROR_CODE_STALE_EPOCH:
-      return OnStaleEpoch();
+      OnStaleEpoch(now);
+      return true;
     case pb::ERROR_CODE_INVALID_ARGUMENT:
     case pb::ERROR_CODE_PERMISSION_DENIED:
     case pb::ERROR_CODE_WRONG_SECRET:
@@ -278,10 +279,9 @@ bool Link::OnOpenError(LocalTime now, const pb::Error& error) {
 // Each open and attach increments the epoch. One of this client's own attaches may take effect
 // late, after its connection was abandoned. That is possible only if the known epoch is below the
 // number of opens and attaches that were sent.
-bool Link::OnStaleEpoch() {
-  if (epoch_.value() < attaches_sent_) return false;
+void Link::OnStaleEpoch(LocalTime now) {
+  if (epoch_.value() < attaches_sent_) return OnLeaderLost(now, relayed_to_);
   context_.OnEnded("another client has attached this session; clients must not share a session");
-  return true;
 }
 
 void Link::OnLeaderError(LocalTime now, const pb::Error& error) {

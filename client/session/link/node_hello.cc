@@ -25,7 +25,8 @@ std::optional<NodeHello> ParseHello(const FrameView& frame) {
                    .offers_poll = has(kClientFeatureLeaderPoll),
                    .is_spare = has(kClientFeatureSpare),
                    .requests_in_flight_max = hello.requests_in_flight_max(),
-                   .open_index = hello.open_index()};
+                   .open_index = hello.open_index(),
+                   .principal = hello.principal()};
 }
 
 }  // namespace lockd::client

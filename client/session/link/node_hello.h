@@ -26,6 +26,7 @@ struct NodeHello {
   bool is_repeated = false;  // not the first hello on its connection
   uint32_t requests_in_flight_max = 0;
   uint64_t open_index = 0;  // zero unless an open may carry an acquire
+  std::string principal{};  // empty if the node knows none for these credentials
 
   [[nodiscard]] bool leads() const { return leader == node; }
 };

@@ -68,9 +68,10 @@ struct PooledConnection : FoundConnection {
   LocalTime overdue_at = kNeverLocal;  // From then on, it counts as absent.
   LocalTime relay_at{};   // until when it must not relay to the leader that it has failed to reach
   bool is_short = false;  // the last dial that its address may have
-  bool is_awaited = false;   // The node has begun to answer, so a second dial would not help.
-  bool is_unheard = false;   // It is a spare, and has not answered in this search.
-  bool is_outdated = false;  // A connection with newer credentials should replace it.
+  bool is_awaited = false;    // The node has begun to answer, so a second dial would not help.
+  bool is_unheard = false;    // It is a spare, and has not answered in this search.
+  bool is_outdated = false;   // A connection with newer credentials should replace it.
+  bool is_successor = false;  // It should replace the connection in use.
 };
 
 using PooledConnections = std::list<PooledConnection>;

@@ -45,6 +45,7 @@ bool SparePlan::IsWanted(LocalTime now, const Address& address) const {
 std::vector<LinkId> SparePlan::Surplus() const {
   size_t kept = 0;
   const auto is_surplus = [&](const PooledConnection& each) {
+    if (each.is_successor) return false;
     if (each.has_answered() && !each.hello.is_spare) return true;
     if (book_.IsLeaders(each.has_answered() ? "" : each.address, each.hello.node)) return false;
     const Address* const address = book_.Find(each.address);

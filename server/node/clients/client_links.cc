@@ -187,6 +187,7 @@ void ClientLinks::SendHello(ConnectionId id, uint32_t request_id, const Connecti
   FillLeaderHint(answer.mutable_leader());
   answer.set_open_index(context_.database->open_index());
   answer.set_feature_level(context_.database->feature_level());
+  answer.set_principal(CallerOf(id).principal());
   context_.outbox.SendToClient(
       id, {.opcode = Opcode::kHello, .flags = kFlagReply, .group = {}, .request_id = request_id},
       answer);

@@ -24,7 +24,7 @@ def bounds(text: str, parse=int) -> tuple[int, int]:
 
 
 _SETTINGS = {"delay": duration, "cluster": int, "level": int, "version": str, "refusal": _REFUSALS.__getitem__,
-             "attach": str, "advertised": str,
+             "attach": str, "advertised": str, "principal": str,
              "features": lambda text: sum(_FEATURES[name] for name in text.split(","))}
 
 
@@ -58,6 +58,9 @@ class Commands:
 
     def replace(self, node):
         self._simulation.send("replace", self._link_to(node))
+
+    def replace_used(self):
+        self._simulation.send("replace-used")
 
     # ---- The network and the nodes
 

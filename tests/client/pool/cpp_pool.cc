@@ -44,6 +44,7 @@ class PoolAdapter {
     if (command == "served") return OnServed(now, words);
     if (command == "budget") return pool_.set_budget(Read<size_t>(words));
     if (command == "credentials") return pool_.OnNewCredentials(now);
+    if (command == "replace-used") return pool_.ReplaceUsed(now, used_.address);
     if (command == "take-back") {
       Search(now, words);
       return pool_.TakeBack(now, std::move(used_), has_served_);

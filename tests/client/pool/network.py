@@ -24,6 +24,7 @@ class Node:
     cluster: int = 5
     level: int = 6
     version: str = "0.9.0"
+    principal: str = ""  # that it names in a hello
     refusal: int = 0  # the error code with which it ends each new connection
     attach: str = "serves"  # or refuses, or closes
 
@@ -128,7 +129,7 @@ class Network:
         connection.is_spare, connection.named_leader = True, node.leader
         self._deliver("frame", connection.link, frame(wire.HELLO, pb.ServerHello(
             magic=wire.MAGIC, version=1, features=node.features, cluster_id=node.cluster, node_id=node.id,
-            requests_in_flight_max=4096, leader=self.hint(node), feature_level=node.level)))
+            requests_in_flight_max=4096, leader=self.hint(node), feature_level=node.level, principal=node.principal.encode())))
 
 
 def frame(opcode: int, message, request_id: int = 0) -> str:

@@ -70,6 +70,8 @@ def main():
                 pool.set_budget(int(words[0]))
             case "credentials":
                 pool.on_new_credentials(now)
+            case "replace-used":
+                pool.replace_used(now)
             case "replace":
                 pool.replace(pool.links[int(words[0])])
             case "connected":

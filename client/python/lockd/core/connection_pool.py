@@ -87,7 +87,7 @@ class ConnectionPool:
             self._round_trip = self._used.round_trip
             self._search.back_off(self._used.address, now)
         self.mode = Mode.SEARCHING
-        self._choice.on_search()
+        self._choice.on_search(self._used.node if self._used else 0)
         poll_at = self._search.begin(self._used.address if self._used else None, is_first, now)
         for link in self.links.values():
             if link.state is State.SPARE:
@@ -167,6 +167,11 @@ class ConnectionPool:
         """Dials its node once more. The spare stays unless the new connection answers."""
         spare.is_outdated, self.due_at = True, -NEVER
 
+    def replace_used(self, now: float) -> None:
+        """Dials the address of the link in use. `step` returns the new link if it works."""
+        if self._used and self.mode is Mode.SETTLED:
+            self._dial(self._used.address, now).is_successor, self.due_at = True, now
+
     # ---- Dials
 
     def _start_dials(self, now: float) -> float:
@@ -183,7 +188,7 @@ class ConnectionPool:
         trust_ends_at = self._search.began_at + timers.MAJORITY_TRUST
         return min(due_at, trust_ends_at) if is_searching and now < trust_ends_at else due_at
 
-    def _dial(self, address: Address, now: float) -> None:
+    def _dial(self, address: Address, now: float) -> Link:
         is_searching = self.mode is Mode.SEARCHING
         peers = self._search.peers_of(address)
         open_dials = sum(link.address is address and not link.hello for link in self.links.values())
@@ -200,6 +205,7 @@ class ConnectionPool:
         self._outputs.dial.append((dial.id, address.endpoint))
         address.is_tried = True
         address.dial_at = now + peers * STEP if is_searching else self._spares.next_dial_at(address, now)
+        return dial
 
     def _limit(self, dial: Link) -> float:
         """Returns the time from the dial to the hello, without the round trips."""
@@ -263,12 +269,16 @@ class ConnectionPool:
         if is_searching and link.is_relay and leader:
             self._choice.on_hello(link, now)
             relay_at = self._choice.relay_at(link, leader, self.links.values(), self._round_trip)
-        if may_take and (now >= relay_at or (not link.is_relay and (is_searching or self.book.leader))):
+        is_usable = now >= relay_at or (not link.is_relay and (is_searching or self.book.leader is not None))
+        is_successor, link.is_successor = link.is_successor and not is_searching, False
+        if may_take and (link.may_succeed(self._used) if is_successor and self._used else is_usable):
             del self.links[link.id]
             self.settle(link, now)
             return True
         if is_searching:
             self._keep_searching(link, leader, relay_at, now)
+        elif is_successor:
+            self._close(link)
         elif link.offers(wire.FEATURE_SPARE):
             self._keep(link, NEVER)
         else:

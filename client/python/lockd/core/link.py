@@ -68,6 +68,7 @@ class Link:
         self.is_awaited = False  # The node has begun to answer, and a second dial to its address would not help.
         self.is_unheard = False  # It is a spare, and has not answered in this search.
         self.is_outdated = False  # A connection with newer credentials should replace it.
+        self.is_successor = False  # It should replace the link in use.
 
     def renewed(self, now: float) -> "Link":
         """Returns a spare for the same connection, without the pending requests."""
@@ -78,6 +79,10 @@ class Link:
 
     def offers(self, feature: int) -> bool:
         return bool(self.hello.features & feature)
+
+    def may_succeed(self, used: "Link") -> bool:
+        """A session belongs to its principal, if it has one."""
+        return bool(self.hello.leader.node_id and self.hello.principal) and used.hello.principal in (b"", self.hello.principal)
 
     def greet(self, identity: LinkIdentity, cluster_id: int) -> None:
         self.identity = identity

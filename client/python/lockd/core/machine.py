@@ -23,6 +23,8 @@ _DRAIN_TIMEOUT = 5.0
 _REOPEN_PAUSE = 0.05
 _SLOWDOWN_MAX = 8
 _LEADER_ERRORS = {pb.ERROR_CODE_NOT_LEADER, pb.ERROR_CODE_UNAVAILABLE}
+# The connection is still good. No other process knows a session's nonce, so a late attach of this client causes STALE_EPOCH.
+_DETACHING_ERRORS = {*_LEADER_ERRORS, pb.ERROR_CODE_STALE_EPOCH}
 # After any other error, the client reconnects and repeats its requests.
 _REQUEST_ERRORS = {pb.ERROR_CODE_INVALID_ARGUMENT, pb.ERROR_CODE_PERMISSION_DENIED, pb.ERROR_CODE_RESOURCE_EXHAUSTED,
                    pb.ERROR_CODE_SESSION_ENDED, pb.ERROR_CODE_BAD_SEQUENCE, pb.ERROR_CODE_WRONG_SECRET}
@@ -61,6 +63,11 @@ class Machine:
     @property
     def cluster_id(self) -> int:
         return self.pool.probe.cluster_id
+
+    @property
+    def access_token(self) -> bytes:
+        """Of the link in use. It is empty if there is none."""
+        return self._link.identity.access_token if self._link else b""
 
     def has_session(self) -> bool:
         return bool(self._sessions)
@@ -404,7 +411,7 @@ class Machine:
             link.take(opcode, request_id)
         elif request_id:
             if isinstance(message, pb.Error) and message.code not in _REQUEST_ERRORS:
-                self._drop_link(link, wire.text(message.message), now, message.leader, may_keep=message.code in _LEADER_ERRORS)
+                self._drop_link(link, wire.text(message.message), now, message.leader, may_keep=message.code in _DETACHING_ERRORS)
                 return
             if link.is_reused and not link.is_accepted and not self._has_dropped_spares and _is_denial(message):
                 self._has_dropped_spares = True

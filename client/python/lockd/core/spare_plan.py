@@ -45,6 +45,8 @@ class SparePlan:
         """Returns the links to close. Those that have answered are kept first."""
         surplus, kept = [], []
         for link in sorted(self._links, key=lambda link: not link.hello):
+            if link.is_successor:
+                continue
             if link.hello and not link.offers(wire.FEATURE_SPARE):
                 surplus.append(link)
             elif self._book.is_leaders(None if link.hello else link.address, link.node):

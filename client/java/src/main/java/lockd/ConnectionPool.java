@@ -108,7 +108,7 @@ final class ConnectionPool {
       search.backOff(used.address, now);
     }
     mode = Mode.SEARCHING;
-    choice.onSearch();
+    choice.onSearch(used);
     long pollAt = search.begin(used == null ? null : used.address, isFirst, now);
     for (Link link : links) {
       if (link.state != State.SPARE) continue;
@@ -215,6 +215,14 @@ final class ConnectionPool {
     dueAt = -NEVER;
   }
 
+  /** Dials the address of the link in use, with the newest credentials. {@link #step} returns the new link if it works. */
+  void replaceUsed(long now) {
+    if (mode != Mode.SETTLED) return;
+    used.address.spareRefusals = 0;
+    dial(used.address, now).isSuccessor = true;
+    dueAt = now;
+  }
+
   // ---- Dials
 
   void onConnected(Link dial, long now) {
@@ -257,7 +265,7 @@ final class ConnectionPool {
     return isSearching() ? search.isWanted(address, now) : spares.isWanted(address, now);
   }
 
-  private void dial(Address address, long now) {
+  private Link dial(Address address, long now) {
     int peers = search.peersOf(address);
     int openDials = 0;
     for (Link link : links) {
@@ -274,6 +282,7 @@ final class ConnectionPool {
     connect.accept(dial);
     address.isTried = true;
     address.dialAt = isSearching() ? now + peers * STEP : spares.nextDialAt(address, now);
+    return dial;
   }
 
   /** Returns the time from the dial to the hello, without the round trips. */
@@ -332,13 +341,18 @@ final class ConnectionPool {
       choice.onHello(link, now);
       relayAt = choice.relayAt(link, leader, links, roundTrip);
     }
-    if (mayTake && (now >= relayAt || (link.hello.isLeader() && (isSearching() || book.leader != null)))) {
+    boolean isUsable = now >= relayAt || (link.hello.isLeader() && (isSearching() || book.leader != null));
+    boolean isSuccessor = link.isSuccessor && !isSearching();
+    link.isSuccessor = false;
+    if (mayTake && (isSuccessor ? link.hello.maySucceed(used.hello) : isUsable)) {
       settle(link, now);
       links.remove(link);
       return true;
     }
     if (isSearching()) {
       keepSearching(link, leader, relayAt, now);
+    } else if (isSuccessor) {
+      close(link);
     } else if (link.hello.offers(Frame.FEATURE_SPARE)) {
       keep(link, NEVER);
     } else {

@@ -510,8 +510,7 @@ final class Engine {
     // A relay answers these two without the leader.
     if (frame.opcode() != Frame.WATCH && frame.opcode() != Frame.STATUS) link.heardAt = now;
     if (reply instanceof Reply.Failure failure && !link.answersTest(frame)) {
-      boolean lacksLeader = failure.code() == Reply.Failure.NOT_LEADER || failure.code() == Reply.Failure.UNAVAILABLE;
-      if (lacksLeader && frame.opcode() != Frame.REASON && link.hello.offers(Frame.FEATURE_POLL)) pool.takeBack(link, now);
+      if (failure.onlyDetaches() && frame.opcode() != Frame.REASON && link.hello.offers(Frame.FEATURE_POLL)) pool.takeBack(link, now);
       boolean fallsBack = fallBack(frame.opcode(), failure);
       if (fallsBack || frame.requestId() == 0 || failure.needsReconnect()) {
         disconnect(failure.message(), failure.leader());

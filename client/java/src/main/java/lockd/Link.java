@@ -39,6 +39,7 @@ final class Link {
   boolean isAwaited; // A second dial to its address would not help.
   boolean isUnheard; // It is a spare, and has not answered in this search.
   boolean isOutdated; // A connection with newer credentials should replace it.
+  boolean isSuccessor; // It should replace the link in use.
 
   private final Map<Integer, Pending> pending = new HashMap<>();
   private long membersDueAt;

@@ -7,7 +7,7 @@ interface Pb {
   }
   interface ServerHello {
     int MAGIC = 1, VERSION = 2, FEATURES = 3, CLUSTER_ID = 4, NODE_ID = 5, REQUESTS_IN_FLIGHT_MAX = 7, LEADER = 8,
-        FEATURE_LEVEL = 10;
+        FEATURE_LEVEL = 10, PRINCIPAL = 11;
   }
   interface LeaderHint { int NODE_ID = 1, CLIENT_ADDRESS = 2; }
   interface Stamp { int APPLIED_INDEX = 2, CLUSTER_TIME_MS = 3; }

@@ -12,13 +12,18 @@ sealed interface Reply {
   record Node(long id, String address) {}
 
   record Hello(long clusterId, long nodeId, long leaderId, String leaderAddress, long features, long inFlightMax,
-      long featureLevel) implements Reply {
+      long featureLevel, String principal) implements Reply {
     boolean isLeader() {
       return nodeId == leaderId;
     }
 
     Node leader() {
       return new Node(leaderId, leaderAddress);
+    }
+
+    /** A session belongs to its principal, if it has one. */
+    boolean maySucceed(Hello used) {
+      return leaderId != 0 && !principal.isEmpty() && (principal.equals(used.principal) || used.principal.isEmpty());
     }
 
     boolean offers(int feature) {
@@ -32,6 +37,7 @@ sealed interface Reply {
     static final int NOT_LEADER = 2;
     static final int RESOURCE_EXHAUSTED = 3;
     static final int SESSION_ENDED = 4;
+    static final int STALE_EPOCH = 5;
     static final int BAD_SEQUENCE = 7;
     static final int WRONG_SECRET = 8;
     static final int UNAVAILABLE = 9;
@@ -41,6 +47,11 @@ sealed interface Reply {
 
     boolean isRefusal() {
       return code == INVALID_ARGUMENT || code == PERMISSION_DENIED;
+    }
+
+    /** Returns whether the connection is still good. Only a late attach of this client can cause STALE_EPOCH. */
+    boolean onlyDetaches() {
+      return code == NOT_LEADER || code == UNAVAILABLE || code == STALE_EPOCH;
     }
 
     /** Returns whether the client must reconnect and repeat its requests. That includes unknown codes. */
@@ -133,7 +144,8 @@ sealed interface Reply {
     Node leader = hint(it.message(Pb.ServerHello.LEADER));
     return new Hello(it.number(Pb.ServerHello.CLUSTER_ID), it.number(Pb.ServerHello.NODE_ID), leader.id(),
         leader.address(), it.number(Pb.ServerHello.FEATURES),
-        it.number(Pb.ServerHello.REQUESTS_IN_FLIGHT_MAX), it.number(Pb.ServerHello.FEATURE_LEVEL));
+        it.number(Pb.ServerHello.REQUESTS_IN_FLIGHT_MAX), it.number(Pb.ServerHello.FEATURE_LEVEL),
+        it.text(Pb.ServerHello.PRINCIPAL));
   }
 
   private static Members members(Fields it) throws IOException {

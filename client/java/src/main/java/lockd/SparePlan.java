@@ -68,6 +68,7 @@ final class SparePlan {
     List<Link> kept = new ArrayList<>();
     List<Link> dials = new ArrayList<>();
     for (Link link : links) {
+      if (link.isSuccessor) continue;
       boolean hasAnswered = link.hello != null;
       if (hasAnswered && !link.hello.offers(Frame.FEATURE_SPARE)) {
         surplus.add(link);

@@ -7,7 +7,7 @@ import java.security.GeneralSecurityException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ThreadLocalRandom;
 
-/** Tells a client's pool how many spare connections it may keep, and which one has outdated credentials. */
+/** Tells a client's pool how many spare connections it may keep, and which connections have outdated credentials. */
 final class Spares {
   private static final long REVIEW_INTERVAL = Clock.SECOND;
 
@@ -16,8 +16,9 @@ final class Spares {
   private final ConnectionPool pool;
   private final Credentials credentials;
   private final Executor fileReader;
-  private long reviewAt = NEVER; // while the client has no session
-  private long checkAt;
+  private long reviewAt = -NEVER;
+  private long checkAt = -NEVER; // until the first review
+  private boolean mayKeepBefore;
   private long holderUntil = -NEVER;
   private Credentials.Version lastRead;
   private volatile boolean isReading;
@@ -39,19 +40,21 @@ final class Spares {
   /** Call it at least once a second. Without TLS, a dial is cheap, and a client keeps no spares. */
   void review(boolean hasSession, long now) {
     boolean mayKeep = hasSession && credentials.hasTls;
-    if (now < reviewAt && mayKeep == (reviewAt != NEVER)) return;
-    if (reviewAt == NEVER) planCheck(now);
-    reviewAt = mayKeep ? now + REVIEW_INTERVAL : NEVER;
+    if (now < reviewAt && mayKeep == mayKeepBefore) return;
+    mayKeepBefore = mayKeep;
+    reviewAt = now + REVIEW_INTERVAL;
     pool.setBudget(budget.ask(mayKeep ? pool.sparesWanted() : 0, now < holderUntil, now));
-    if (!mayKeep) return;
     onFilesRead(now);
     if (now < checkAt) return;
-    planCheck(now);
-    if (!isReading && pool.sparesWanted() > 0) Threads.tryStart(fileReader, this::readFiles);
+    boolean isWanted = (mayKeep && pool.sparesWanted() > 0) || usedToken() != null;
+    if (isWanted && !isReading && checkAt != -NEVER) Threads.tryStart(fileReader, this::readFiles);
+    checkAt = now + Timers.jitter(ThreadLocalRandom.current(), Timers.CREDENTIALS_CHECK);
   }
 
-  private void planCheck(long now) {
-    checkAt = now + Timers.jitter(ThreadLocalRandom.current(), Timers.CREDENTIALS_CHECK);
+  /** Returns the access token of the link in use, or null. */
+  private String usedToken() {
+    Credentials.Choice used = pool.mode == ConnectionPool.Mode.SETTLED ? pool.used.connection.credentials : null;
+    return used == null ? null : used.version().token();
   }
 
   private void readFiles() {
@@ -72,6 +75,8 @@ final class Spares {
     newest = null;
     if (!version.equals(lastRead)) pool.onNewCredentials(now);
     lastRead = version;
+    // Unlike a certificate, an access token is checked at each request.
+    if (usedToken() != null && !usedToken().equals(version.token())) pool.replaceUsed(now);
     for (Link link : pool.links) {
       if (link.state != Link.State.SPARE || version.equals(link.connection.versionTried)) continue;
       link.connection.versionTried = version;

@@ -44,7 +44,7 @@ public class FrameTest {
       VECTORS.putIfAbsent(block.group(1) + " " + block.group(2),
           HexFormat.of().parseHex(block.group(3).replaceAll("\\s", "")));
     }
-    REPLIES.put("ServerHello 0", new Reply.Hello(6148914691236517205L, 2, 1, "127.0.0.1:7420", 0, 4096, 6));
+    REPLIES.put("ServerHello 0", new Reply.Hello(6148914691236517205L, 2, 1, "127.0.0.1:7420", 0, 4096, 6, ""));
     REPLIES.put("Reason 0", new Reply.Failure(10, "frame checksum does not match", null, 0, false));
     REPLIES.put("Error 7",
         new Reply.Failure(2, "node 2 does not lead", new Reply.Node(1, "127.0.0.1:7420"), 100 * Clock.MILLISECOND, false));

@@ -64,6 +64,7 @@ public final class PoolAdapter {
       }
       case "budget" -> pool.setBudget(Integer.parseInt(words[2]));
       case "credentials" -> pool.onNewCredentials(now);
+      case "replace-used" -> pool.replaceUsed(now);
       case "replace" -> pool.replace(link(words));
       case "connected" -> pool.onConnected(link(words), now);
       case "handshake" -> pool.onHandshake(link(words), words[3].equals("1"), now);

@@ -77,9 +77,9 @@ public class SchemaTest {
 
   @Test
   public void repliesAboutSessions() throws IOException {
-    assertReply(new Reply.Hello(7, 2, 2, "a:1", 16, 99, 6), Frame.HELLO, "ServerHello",
+    assertReply(new Reply.Hello(7, 2, 2, "a:1", 16, 99, 6, "ann"), Frame.HELLO, "ServerHello",
         "magic: 0x314C43444B434F4C version: 1 features: 16 cluster_id: 7 node_id: 2 requests_in_flight_max: 99 "
-        + "feature_level: 6 " + LEADER);
+        + "feature_level: 6 principal: 'ann' " + LEADER);
     assertReply(new Reply.Failure(3, "m", new Reply.Node(2, "a:1"), 50 * Clock.MILLISECOND, true), Frame.OPEN, "Error",
         "code: ERROR_CODE_RESOURCE_EXHAUSTED message: 'm' retry_after_ms: 50 limit_name: 'l' " + LEADER);
     assertReply(new Reply.Renewal(1, 2, List.of(), List.of(), 0), Frame.OPEN, "OpenSessionReply",

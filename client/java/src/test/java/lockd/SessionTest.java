@@ -20,7 +20,7 @@ public class SessionTest {
 
   @Before
   public void attach() throws ProtocolException {
-    link.hello = new Reply.Hello(5, 1, 1, "", 0, 100, 6);
+    link.hello = new Reply.Hello(5, 1, 1, "", 0, 100, 6, "");
     session.locks.window.sessionId = 17;
     session.locks.lease = new Lease(settings, now, now);
     session.step(link, true, now);

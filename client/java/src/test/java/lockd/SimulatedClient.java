@@ -27,7 +27,7 @@ final class SimulatedClient {
   }
 
   static Reply.Hello hello(String host) {
-    return new Reply.Hello(5, host.charAt(0), 'a', "a", Frame.FEATURE_RELAY | Frame.FEATURE_POLL | Frame.FEATURE_SPARE, 100, 6);
+    return new Reply.Hello(5, host.charAt(0), 'a', "a", Frame.FEATURE_RELAY | Frame.FEATURE_POLL | Frame.FEATURE_SPARE, 100, 6, "");
   }
 
   SimulatedClient run(long ms) {
