@@ -30,6 +30,8 @@ type address struct {
 	failure    dialFailure   // in this search
 }
 
+func (a *address) mayHaveSpare() bool { return a.isOwn || a.isEndpoint }
+
 // An addressBook has the addresses that a client knows: its endpoints, and those that the cluster
 // has named.
 type addressBook struct {
@@ -55,10 +57,18 @@ func (b *addressBook) all() []*address {
 	return append(append([]*address(nil), b.endpoints...), b.learned...)
 }
 
-// mayHaveSpare is false for a single endpoint. That is probably a balancer, through which a client
+// isBalancer is true for a single endpoint. That is probably a balancer, through which a client
 // cannot choose a node.
-func (b *addressBook) mayHaveSpare(a *address) bool {
-	return a.isOwn || (a.isEndpoint && len(b.endpoints) > 1)
+func (b *addressBook) isBalancer(a *address) bool {
+	return a.isEndpoint && len(b.endpoints) == 1 && !a.isOwn
+}
+
+// nodeAt returns the node that the next dial will probably reach, or zero.
+func (b *addressBook) nodeAt(a *address) uint64 {
+	if b.isBalancer(a) {
+		return 0
+	}
+	return a.node
 }
 
 // isLeaders reports whether the address or the node is that of the named leader.

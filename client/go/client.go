@@ -218,10 +218,11 @@ func (c *Client) maintainLink(now time.Duration) time.Duration {
 		}
 	case isIdle:
 		pool.stop()
-	case hasWork && !pool.isSearching():
-		if l != nil {
-			pool.book.errors[l.address.endpoint] = "no response"
-		}
+	case !hasWork || pool.isSearching():
+	case l != nil:
+		pool.book.errors[l.address.endpoint] = "no response"
+		pool.searchBeside(now)
+	default:
 		pool.search(nil, now)
 	}
 	if pool.mode == modeStopped || (isIdle && len(pool.links) == 0) { // An idle client stays at its relay.

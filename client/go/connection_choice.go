@@ -6,12 +6,14 @@ import "time"
 // docs/reference/protocol.md). The leader is taken at once. A relay may have to wait, because the
 // later move to the leader costs a handshake.
 type connectionChoice struct {
-	usedNode uint64 // before this search
-	namedLeader uint64 // by the last hello of this search that named one
-	namedAt     time.Duration
+	silentLeader uint64 // of the link in use if that is still open, and otherwise zero
+	namedLeader  uint64 // by the last hello of this search that named one
+	namedAt      time.Duration
 }
 
-func (c *connectionChoice) onSearch(usedNode uint64) { c.usedNode, c.namedLeader = usedNode, 0 }
+func (c *connectionChoice) onSearch(silentLeader uint64) {
+	c.silentLeader, c.namedLeader = silentLeader, 0
+}
 
 // onHello records a hello that arrives during a search, and names another node as the leader.
 func (c *connectionChoice) onHello(l *link, now time.Duration) {
@@ -28,11 +30,11 @@ func (c *connectionChoice) relayAt(relay *link, leader *address, links []*link, 
 	if !relay.offers(featurePoll) { // The connection cannot be kept for later.
 		return -never
 	}
-	isInReach := c.namedLeader == c.usedNode || some(links, func(l *link) bool {
-		return l.state != stateDialing && (l.node == c.namedLeader || l.address == leader)
+	isInReach := c.namedLeader == c.silentLeader || some(links, func(l *link) bool {
+		return l.state != stateDialing && (l.node == c.namedLeader || (l.address == leader && leader != relay.address))
 	})
 	var wait time.Duration
-	if isInReach && leader != relay.address {
+	if isInReach {
 		wait = step + 3*roundTrip
 	}
 	return max(c.namedAt+wait, relay.relayAt)

@@ -131,13 +131,19 @@ func (p *connectionPool) search(hint *pb.LeaderHint, now time.Duration) {
 		p.searchPlan.backOff(p.used.address, now)
 	}
 	p.mode = modeSearching
-	p.choice.onSearch(p.sparePlan.usedNode)
-	pollAt := p.searchPlan.begin(p.used, isFirst, now)
+	p.choice.onSearch(0)
+	pollAt := p.searchPlan.begin(p.used, isFirst, p.sparePatience, now)
 	for _, l := range p.links {
 		if l.state == stateSpare {
 			l.dueAt, l.isUnheard = pollAt, true
 		}
 	}
+}
+
+// searchBeside begins a search while the link in use stays open, because it may still answer.
+func (p *connectionPool) searchBeside(now time.Duration) {
+	p.search(nil, now)
+	p.choice.onSearch(p.used.hello.Leader.GetNodeId())
 }
 
 // takeBack keeps the connection of a node that has lost its leader, and returns its new link, which
@@ -157,6 +163,11 @@ func (p *connectionPool) settle(used *link, now time.Duration) {
 	p.book.leader, p.book.leaderNode = nil, used.hello.Leader.GetNodeId()
 	if used.isRelay() {
 		p.book.leader = p.book.learn(used.hello.Leader, now)
+	}
+	for _, l := range p.links { // The handshakes of a crowd would take the CPU that its first renewals need.
+		if l.hello == nil && p.book.isBalancer(l.address) {
+			p.close(l)
+		}
 	}
 	p.sparePlan.begin(used, now)
 }
@@ -272,7 +283,7 @@ func (p *connectionPool) startDials(now time.Duration) time.Duration {
 func (p *connectionPool) dial(a *address, now time.Duration) *link {
 	l, longDialsMax := newLink(a, now), 1
 	if a.isOwn || !p.isSearching() {
-		l.node = a.node
+		l.node = p.book.nodeAt(a)
 	}
 	if a.isEndpoint && p.searchPlan.peersOf(a) == 1 {
 		longDialsMax = 2 // Behind a balancer, the first dial may reach a frozen node, and the second a busy one.
@@ -313,7 +324,7 @@ func (p *connectionPool) onConnected(l *link, now time.Duration) {
 	roundTrip := max(min(now-l.since, roundTripMax), p.roundTrip)
 	l.dueAt = l.since + p.limit(l) + 3*roundTrip
 	pause := step
-	if l.address.isOwn { // The member is busy or frozen, unless a proxy has accepted the connection in vain.
+	if l.address.isOwn || p.mayBePaused() { // The member is busy or frozen, unless a proxy has accepted the connection in vain.
 		pause = p.memberPatience
 	}
 	l.address.dialAt = max(l.address.dialAt, l.since+pause+3*p.roundTrip)
@@ -408,9 +419,9 @@ func (p *connectionPool) evaluate(l *link, mayTake bool, now time.Duration) bool
 		p.keepSearching(l, leader, relayAt, now)
 	case isSuccessor:
 		p.close(l)
-	case l.offers(featureSpare):
+	case p.sparePlan.mayKeep(l):
 		p.keep(l, never)
-	case l.isReused:
+	case l.isReused || l.offers(featureSpare):
 		p.onFailure(l, "", failureTransient, now)
 	default:
 		p.onFailure(l, "", failureFull, now)

@@ -39,18 +39,18 @@ type link struct {
 	membersAt  time.Time // when the node was last asked for the members
 
 	// Only the pool uses the rest. The times are those of Client.clock.
-	state      linkState
-	dialedAt   time.Duration
-	answeredAt time.Duration
-	since      time.Duration // when it was dialed or polled
-	dueAt      time.Duration // when to poll it if it is a spare, and otherwise when to close it
-	overdueAt  time.Duration // From then on, it counts as absent.
-	relayAt    time.Duration // until when it must not relay to the leader that it has failed to reach
-	isShort    bool          // the last dial that its address may have
-	isAwaited  bool          // The node has begun to answer, so a second dial would not help.
-	isUnheard  bool          // It is a spare, and has not answered in this search.
-	isOutdated bool          // A connection with newer credentials should replace it.
-	isSuccessor bool // It should replace the link in use.
+	state       linkState
+	dialedAt    time.Duration
+	answeredAt  time.Duration
+	since       time.Duration // when it was dialed or polled
+	dueAt       time.Duration // when to poll it if it is a spare, and otherwise when to close it
+	overdueAt   time.Duration // From then on, it counts as absent.
+	relayAt     time.Duration // until when it must not relay to the leader that it has failed to reach
+	isShort     bool          // the last dial that its address may have
+	isAwaited   bool          // The node has begun to answer, so a second dial would not help.
+	isUnheard   bool          // It is a spare, and has not answered in this search.
+	isOutdated  bool          // A connection with newer credentials should replace it.
+	isSuccessor bool          // It should replace the link in use.
 }
 
 // A request awaits its reply, which is a *pb.Error or has the type in messageOf. If the link

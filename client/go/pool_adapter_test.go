@@ -62,6 +62,8 @@ func (a *poolAdapter) handle(now time.Duration, command string, words []string) 
 			hint = &pb.LeaderHint{NodeId: uint64(number(0)), ClientAddress: []byte(strings.TrimPrefix(words[1], "-"))}
 		}
 		a.pool.search(hint, now)
+	case "silent":
+		a.pool.searchBeside(now)
 	case "settle":
 		a.pool.settle(a.used, now)
 	case "served":

@@ -20,7 +20,7 @@ type searchPlan struct {
 
 // begin returns the time of the first polls. The addresses start one step apart, so a prompt node
 // costs one handshake. used may be nil.
-func (s *searchPlan) begin(used *link, isFirst bool, now time.Duration) time.Duration {
+func (s *searchPlan) begin(used *link, isFirst bool, sparePatience, now time.Duration) time.Duration {
 	book, endpoints := s.book, s.book.endpoints
 	startAt := max(now, s.retryAt)
 	var endpointTurn, learnedTurn time.Duration
@@ -39,7 +39,7 @@ func (s *searchPlan) begin(used *link, isFirst bool, now time.Duration) time.Dur
 	sort.SliceStable(endpoints, func(i, j int) bool { return !isLast(i) && isLast(j) })
 	for _, a := range book.all() {
 		a.failure = failureNone
-		a.isTried = some(*s.links, func(l *link) bool { return l.hello != nil && l.node == a.node })
+		a.isTried = some(*s.links, func(l *link) bool { return l.hello != nil && (l.node == a.node || l.address == a) })
 		var turn time.Duration
 		switch {
 		case a.isTried && a.isOwn:
@@ -53,6 +53,10 @@ func (s *searchPlan) begin(used *link, isFirst bool, now time.Duration) time.Dur
 			turn, learnedTurn = learnedTurn, learnedTurn+step
 		}
 		a.dialAt = startAt + turn
+		if book.isBalancer(a) && used != nil && some(*s.links, func(l *link) bool { return l.hello != nil && l.node != used.node }) {
+			// A spare will probably hear of the leader by then.
+			a.dialAt, a.isTried = max(a.dialAt, s.beganAt+sparePatience), true
+		}
 	}
 	return startAt
 }
@@ -83,8 +87,7 @@ func (s *searchPlan) isWanted(a *address, now time.Duration) bool {
 			return false
 		}
 	}
-	// A balancer has led to its node only by chance.
-	isLeaders := a == s.book.leader || (s.book.mayHaveSpare(a) && s.book.isLeaders(nil, a.node))
+	isLeaders := a == s.book.leader || (a.mayHaveSpare() && s.book.isLeaders(nil, s.book.nodeAt(a)))
 	return isLeaders || !s.hasMajority(now)
 }
 

@@ -6,19 +6,20 @@ import (
 )
 
 // A sparePlan decides what to dial and keep between searches (rule 2 of "Finding the cluster" in
-// docs/reference/protocol.md). It wants a spare to each other node, as far as the budget allows. If
-// the client uses a relay, it also wants the leader.
+// docs/reference/protocol.md). It wants a spare to each other node, as far as the budget allows, or
+// else one through a balancer. If the client uses a relay, it also wants the leader.
 type sparePlan struct {
 	book        *addressBook
 	links       *[]*link // of the pool
 	random      *rand.Rand
 	budget      int
 	usedNode    uint64
+	misses      int  // dials in a row that a balancer has led to the node in use
 	isSupported bool // If the node in use does not count spares apart, the others probably do not either.
 }
 
 func (s *sparePlan) begin(used *link, now time.Duration) {
-	s.usedNode, s.isSupported = used.node, used.offers(featureSpare)
+	s.usedNode, s.isSupported, s.misses = used.node, used.offers(featureSpare), 0
 	for _, a := range s.book.all() {
 		a.lostAt = now
 		a.dialAt = s.nextDialAt(a, now)
@@ -36,7 +37,11 @@ func (s *sparePlan) sparesWanted() int {
 }
 
 func (s *sparePlan) nextDialAt(a *address, now time.Duration) time.Duration {
-	return now + jitter(s.random, clamp(now-a.lostAt, sparePauseMin, sparePauseMax))
+	least := sparePauseMin
+	if s.book.isBalancer(a) {
+		least = balancerPauseMin
+	}
+	return now + jitter(s.random, clamp(now-a.lostAt, least, sparePauseMax))
 }
 
 func (s *sparePlan) endRefusals(now time.Duration) {
@@ -46,7 +51,8 @@ func (s *sparePlan) endRefusals(now time.Duration) {
 }
 
 func (s *sparePlan) isWanted(a *address, now time.Duration) bool {
-	isLeaders, node := s.book.isLeaders(a, a.node), a.node
+	node := s.book.nodeAt(a)
+	isLeaders := s.book.isLeaders(a, node)
 	if isLeaders {
 		node = s.book.leaderNode
 	}
@@ -59,22 +65,29 @@ func (s *sparePlan) isWanted(a *address, now time.Duration) bool {
 			return false
 		}
 	}
-	return isLeaders || (len(current) < s.budget && s.book.mayHaveSpare(a) && s.needs(node))
+	hasRoom := len(current) < s.budget
+	if s.book.isBalancer(a) { // Dials to hidden members must not keep it from being dialed.
+		hasRoom = !some(current, func(l *link) bool { return l.hello != nil })
+	}
+	return isLeaders || (hasRoom && a.mayHaveSpare() && s.needs(node))
 }
+
+func (s *sparePlan) mayKeep(l *link) bool { return l.offers(featureSpare) && l.node != s.usedNode }
 
 // surplus returns the links to close. Those that have answered are kept first.
 func (s *sparePlan) surplus() (surplus []*link) {
 	var spares, dials []*link
+	current := filter(*s.links, func(l *link) bool { return l.hello != nil && !l.isOutdated })
 	for _, l := range *s.links {
-		isDial := l.hello == nil
+		isDial, isBalanced := l.hello == nil, s.book.isBalancer(l.address)
 		switch {
 		case l.isSuccessor:
 		case !isDial && !l.offers(featureSpare):
 			surplus = append(surplus, l)
 		case s.book.isLeaders(nil, l.node) || (isDial && l.address == s.book.leader):
-		case !s.needs(l.node) || !s.book.mayHaveSpare(l.address):
+		case !s.needs(l.node) || !l.address.mayHaveSpare() || (isBalanced && len(current) > 0 && l != current[0]):
 			surplus = append(surplus, l)
-		case l.isOutdated:
+		case l.isOutdated || (isDial && isBalanced):
 		case isDial:
 			dials = append(dials, l)
 		default:
@@ -87,18 +100,25 @@ func (s *sparePlan) surplus() (surplus []*link) {
 
 func (s *sparePlan) onFailure(failed *link, isRefused bool, now time.Duration) {
 	for _, l := range *s.links {
-		if l.node == failed.node { // Its replacement has failed.
+		if l.address == failed.address && failed.node != s.usedNode { // Its replacement has failed.
 			l.isOutdated = false
 		}
 	}
+	if failed.hello != nil && failed.node == s.usedNode {
+		s.misses++
+		isRefused = isRefused || s.misses >= balancerTries
+	} else if failed.hello != nil {
+		s.misses = 0
+	}
 	for _, a := range s.book.all() {
-		if a != failed.address && (failed.hello == nil || a.node != failed.node) {
+		mayReachIt := a.node == failed.node || s.book.isBalancer(a)
+		if a != failed.address && (failed.hello == nil || !mayReachIt) {
 			continue
 		}
 		if failed.hello != nil && now >= failed.dialedAt+spareLasted { // Otherwise, the pauses keep growing.
 			a.lostAt = now
 		}
-		if isRefused && !s.book.isLeaders(a, a.node) {
+		if isRefused && !s.book.isLeaders(a, s.book.nodeAt(a)) {
 			a.dialAt = now + jitter(s.random, refusedSparePause)
 		} else {
 			a.dialAt = s.nextDialAt(a, now)

@@ -21,6 +21,8 @@ const (
 	roundTripMax      = 600 * time.Millisecond
 	sparePauseMin     = 2 * time.Second
 	sparePauseMax     = 20 * time.Second
+	balancerPauseMin  = 6 * time.Second
+	balancerTries     = 5
 	spareLasted       = 5 * time.Second
 	refusedSparePause = 600 * time.Second
 	leaderSparePoll   = 1 * time.Second

@@ -54,11 +54,6 @@ int64_t AddressBook::PeersOf(const Address& address) const {
   return address.is_endpoint ? endpoint_count_ : std::ssize(addresses_) - endpoint_count_;
 }
 
-// A single endpoint is probably a balancer, through which a client cannot choose a node.
-bool AddressBook::MayHaveSpare(const Address& address) const {
-  return address.is_own || (address.is_endpoint && endpoint_count_ > 1);
-}
-
 void AddressBook::SetMembers(LocalTime now, const std::vector<Member>& members) {
   const auto owners = [&members](const std::string& name) {
     return std::ranges::count(members, name, &Member::address);

@@ -25,6 +25,8 @@ class AddressBook {
     std::string address;
   };
   struct Address {
+    [[nodiscard]] bool may_have_spare() const { return is_own || is_endpoint; }
+
     std::string name;
     bool is_endpoint = false;
     bool is_own = false;    // Exactly one member has it. Any other address may be a balancer's.
@@ -47,7 +49,14 @@ class AddressBook {
   bool PutLast(absl::string_view name, Random& random);
   // Returns the number of endpoints, or of learned addresses, which take turns with this one.
   [[nodiscard]] int64_t PeersOf(const Address& address) const;
-  [[nodiscard]] bool MayHaveSpare(const Address& address) const;
+  // A single endpoint is probably a balancer, through which a client cannot choose a node.
+  [[nodiscard]] bool IsBalancer(const Address& address) const {
+    return address.is_endpoint && endpoint_count_ == 1 && !address.is_own;
+  }
+  // Returns the node that the next dial will probably reach, or zero.
+  [[nodiscard]] NodeId NodeAt(const Address& address) const {
+    return IsBalancer(address) ? NodeId() : address.node;
+  }
 
   [[nodiscard]] const std::vector<NodeId>& members() const { return members_; }
   // Replaces the learned addresses with those of the members.

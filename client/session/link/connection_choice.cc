@@ -15,13 +15,14 @@ void ConnectionChoice::OnHello(LocalTime now, const NodeHello& hello) {
 
 LocalTime ConnectionChoice::RelayAt(const PooledConnection& relay) const {
   const NodeHello& hello = relay.hello;
-  const auto reaches_leader = [&hello](const PooledConnection& each) {
+  const auto reaches_leader = [&](const PooledConnection& each) {
+    const bool is_its_address =
+        each.address == hello.leader_address && each.address != relay.address;
     return each.state >= PooledConnection::State::kConnected &&
-           (each.hello.node == hello.leader || each.address == hello.leader_address);
+           (each.hello.node == hello.leader || is_its_address);
   };
   const bool is_in_reach =
-      hello.leader_address != relay.address &&
-      (hello.leader == used_node_ || std::ranges::any_of(connections_, reaches_leader));
+      hello.leader == silent_leader_ || std::ranges::any_of(connections_, reaches_leader);
   const int64_t wait_ns = is_in_reach ? kStepMs * kNanosPerMilli + 3 * times_.round_trip_ns : 0;
   return std::max(named_at_ + wait_ns, relay.relay_at);
 }

@@ -19,8 +19,9 @@ class ConnectionChoice {
   ConnectionChoice(const PoolTimes& times, const PooledConnections& connections)
       : times_(times), connections_(connections) {}
 
-  void OnSearch(NodeId used_node) {
-    used_node_ = used_node;
+  // `silent_leader` is the leader of the connection in use if that is still open, and otherwise zero.
+  void OnSearch(NodeId silent_leader) {
+    silent_leader_ = silent_leader;
     named_leader_ = NodeId();
   }
   void OnHello(LocalTime now, const NodeHello& hello);
@@ -31,7 +32,7 @@ class ConnectionChoice {
  private:
   const PoolTimes& times_;
   const PooledConnections& connections_;
-  NodeId used_node_;     // before this search
+  NodeId silent_leader_;
   NodeId named_leader_;  // by the last hello of this search that named one
   LocalTime named_at_;
 };

@@ -64,6 +64,7 @@ void ConnectionPool::Advance(LocalTime now) {
 
 void ConnectionPool::Start(LocalTime now) {
   book_.SetLeader(now, {});
+  choice_.OnSearch(NodeId());
   BeginSearch(search_.Start(now));
 }
 
@@ -76,6 +77,7 @@ void ConnectionPool::Search(LocalTime now, const Failure& failure) {
     wakeup_ = LocalTime();
   } else {
     book_.SetLeader(now, leader);
+    choice_.OnSearch(failure.is_silent ? used_.leader : NodeId());
     BeginSearch(search_.Resume(now));
   }
 }
@@ -84,7 +86,6 @@ void ConnectionPool::BeginSearch(LocalTime polls_start_at) {
   mode_ = Mode::kSearching;
   wakeup_ = LocalTime();
   polls_start_at_ = polls_start_at;
-  choice_.OnSearch(used_.node);
   CloseIf([](const Connection& each) { return each.state == State::kQueued; });
   for (Connection& connection : connections_) {
     connection.is_unheard = connection.state == State::kIdle;
@@ -109,6 +110,11 @@ void ConnectionPool::Settle(LocalTime now) {
   wakeup_ = LocalTime();
   book_.SetLeader(now, {used_.leader, used_.leader_address});
   for (Connection& connection : connections_) connection.hello.leader = NodeId();
+  // The handshakes of a crowd would take the CPU that its first renewals need.
+  CloseIf([&](const Connection& each) {
+    const Address* const address = book_.Find(each.address);
+    return !each.has_answered() && address != nullptr && book_.IsBalancer(*address);
+  });
   spares_.Begin(now, used_);
 }
 
@@ -185,7 +191,7 @@ LocalTime ConnectionPool::StartDials(LocalTime now) {
 PooledConnection& ConnectionPool::StartDial(LocalTime now, Address& address) {
   const int64_t peers = book_.PeersOf(address);
   Connection& dial = connections_.emplace_back(Connection{{++last_link_, address.name}});
-  if (address.is_own || !is_searching()) dial.hello.node = address.node;
+  if (address.is_own || !is_searching()) dial.hello.node = book_.NodeAt(address);
   // Behind a balancer, the first dial may reach a frozen node, and the second a busy one.
   dial.is_short = DialsTo(address.name) > (address.is_endpoint && peers == 1 ? 2 : 1);
   StartClock(now, dial);
@@ -241,8 +247,8 @@ std::string ConnectionPool::OnConnected(LocalTime now, LinkId link, const LinkId
   dial->identity = identity;
   if (Address* const address = book_.Find(dial->address)) {
     // A member that has accepted a connection is busy or frozen, unless a proxy has done so in vain.
-    const int64_t pause_ns =
-        std::max(address->is_own ? times_.member_patience_ns : 0, kStepMs * kNanosPerMilli);
+    const int64_t pause_ns = std::max(
+        address->is_own || MayBePaused() ? times_.member_patience_ns : 0, kStepMs * kNanosPerMilli);
     const LocalTime hello_at = dial->since + 3 * times_.round_trip_ns;
     address->dial_at = std::max(address->dial_at, hello_at + pause_ns);
     dial->overdue_at = MayBePaused() ? hello_at + pause_ns : AddMs(hello_at, kOverdueMs);
@@ -357,14 +363,15 @@ void ConnectionPool::KeepOrClose(LocalTime now, Connection& connection) {
       errors_.NoteSilence(connection.address, kNoLeader);  // An error of this node explains more.
     }
   }
-  if (hello.is_spare || (hello.offers_poll && is_searching())) {
+  if (is_searching() ? hello.is_spare || hello.offers_poll : spares_.MayKeep(hello)) {
     connection.due = PollAt(now, connection);
     if (is_searching()) search_.OnKept(now, connection);
     CloseIf([&](const Connection& each) {
       return &each != &connection && each.hello.node == hello.node;
     });
   } else {
-    Fail(now, connection, {}, Permanence::kTransient, /*is_refused=*/!hello.is_repeated);
+    Fail(now, connection, {}, Permanence::kTransient,
+         /*is_refused=*/!hello.is_spare && !hello.is_repeated);
   }
   if (is_searching() && names_other) search_.OnLeaderNamed(now, leader);
 }

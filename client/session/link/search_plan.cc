@@ -43,6 +43,12 @@ LocalTime SearchPlan::Begin(LocalTime at, bool is_first) {
       turn = address.is_endpoint ? endpoint_turn++ : learned_turn++;
     }
     address.dial_at = AddMs(at, turn * kStepMs);
+    // A spare will probably hear of the leader by then.
+    if (book_.IsBalancer(address) &&
+        std::ranges::any_of(connections_, &PooledConnection::has_answered)) {
+      address.dial_at = std::max(address.dial_at, began_at_ + times_.spare_patience_ns);
+      address.is_tried = true;
+    }
   }
   return at;
 }
@@ -54,9 +60,8 @@ void SearchPlan::Postpone(int64_t ns) {
 }
 
 bool SearchPlan::IsWanted(LocalTime now, const Address& address) const {
-  // A balancer has led to its node only by chance.
   const bool is_leaders =
-      book_.IsLeaders(address.name, book_.MayHaveSpare(address) ? address.node : NodeId());
+      book_.IsLeaders(address.name, address.may_have_spare() ? book_.NodeAt(address) : NodeId());
   const bool has_one_node = address.is_own || (is_leaders && address.node == book_.leader().node);
   for (const PooledConnection& each : connections_) {
     if (each.state == PooledConnection::State::kQueued) return false;

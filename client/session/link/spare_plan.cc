@@ -16,6 +16,7 @@ size_t SparePlan::spares_wanted() const {
 void SparePlan::Begin(LocalTime now, const NodeHello& used) {
   used_node_ = used.node;
   is_supported_ = used.is_spare;
+  misses_ = 0;
   for (Address& address : book_.addresses()) {
     address.lost_at = now;
     address.dial_at = NextDialAt(now, address);
@@ -24,32 +25,43 @@ void SparePlan::Begin(LocalTime now, const NodeHello& used) {
 
 LocalTime SparePlan::NextDialAt(LocalTime now, const Address& address) {
   const int64_t lacked_ms = (now - address.lost_at) / kNanosPerMilli;
-  return now + JitteredNs(random_, std::clamp(lacked_ms, kSparePauseMsMin, kSparePauseMsMax));
+  const int64_t least_ms = book_.IsBalancer(address) ? kBalancerPauseMsMin : kSparePauseMsMin;
+  return now + JitteredNs(random_, std::clamp(lacked_ms, least_ms, kSparePauseMsMax));
 }
 
 bool SparePlan::IsWanted(LocalTime now, const Address& address) const {
-  const bool is_leaders = book_.IsLeaders(address.name, address.node);
-  const NodeId node = is_leaders ? book_.leader().node : address.node;
+  const bool is_leaders = book_.IsLeaders(address.name, book_.NodeAt(address));
+  const NodeId node = is_leaders ? book_.leader().node : book_.NodeAt(address);
+  // Dials to hidden members must not keep a balancer from being dialled.
+  const bool is_balancer = book_.IsBalancer(address);
   size_t spares = 0;
   for (const PooledConnection& each : connections_) {
     const bool is_present = !each.has_answered() || (!each.is_outdated && now < each.overdue_at);
     const bool is_same =
         (!node.is_zero() && each.hello.node == node) || each.IsDialTo(address.name);
     if (is_present && is_same) return false;
-    if (!each.is_outdated) ++spares;
+    if (!each.is_outdated && (each.has_answered() || !is_balancer)) ++spares;
   }
-  return is_leaders || (spares < budget_ && book_.MayHaveSpare(address) && Needs(node));
+  const bool has_room = spares < (is_balancer ? 1 : budget_);
+  return is_leaders || (has_room && address.may_have_spare() && Needs(node));
 }
 
 // Connections that have answered are kept first.
 std::vector<LinkId> SparePlan::Surplus() const {
   size_t kept = 0;
+  const auto oldest_spare = std::ranges::find_if(connections_, [](const PooledConnection& each) {
+    return each.has_answered() && !each.is_outdated;
+  });
   const auto is_surplus = [&](const PooledConnection& each) {
     if (each.is_successor) return false;
     if (each.has_answered() && !each.hello.is_spare) return true;
     if (book_.IsLeaders(each.has_answered() ? "" : each.address, each.hello.node)) return false;
     const Address* const address = book_.Find(each.address);
-    if (address == nullptr || !book_.MayHaveSpare(*address) || !Needs(each.hello.node)) return true;
+    if (address == nullptr || !address->may_have_spare() || !Needs(each.hello.node)) return true;
+    if (book_.IsBalancer(*address)) {
+      if (oldest_spare != connections_.end() && &each != &*oldest_spare) return true;
+      if (!each.has_answered()) return false;
+    }
     return !each.is_outdated && ++kept > budget_;
   };
   std::vector<LinkId> surplus;
@@ -63,17 +75,19 @@ std::vector<LinkId> SparePlan::Surplus() const {
 
 void SparePlan::OnFailure(LocalTime now, const PooledConnection& failed, bool is_refused) {
   for (PooledConnection& each : connections_) {
-    if (each.hello.node == failed.hello.node)
+    if (each.address == failed.address && failed.hello.node != used_node_)
       each.is_outdated = false;  // Its replacement has failed.
   }
   // A node that closes each spare at once is dialled less and less often.
   const bool has_lasted =
       failed.has_answered() && now >= AddMs(failed.connected_at, kSpareLastedMs);
+  if (failed.has_answered()) misses_ = failed.hello.node == used_node_ ? misses_ + 1 : 0;
+  is_refused |= failed.has_answered() && misses_ >= kBalancerTries;
   for (Address& address : book_.addresses()) {
-    const bool is_same_node = failed.has_answered() && address.node == failed.hello.node;
-    if (address.name != failed.address && !is_same_node) continue;
+    const bool may_reach_it = address.node == failed.hello.node || book_.IsBalancer(address);
+    if (address.name != failed.address && !(failed.has_answered() && may_reach_it)) continue;
     if (has_lasted) address.lost_at = now;
-    address.dial_at = is_refused && !book_.IsLeaders(address.name, address.node)
+    address.dial_at = is_refused && !book_.IsLeaders(address.name, book_.NodeAt(address))
                           ? now + JitteredNs(random_, kRefusedSparePauseMs)
                           : NextDialAt(now, address);
   }

@@ -1,6 +1,6 @@
 // SparePlan decides what to dial and keep between searches (rule 2 of "Finding the cluster" in
-// docs/reference/protocol.md). It wants a spare to each other node, as far as the budget allows. If
-// the client uses a relay, it also wants the leader.
+// docs/reference/protocol.md). It wants a spare to each other node, as far as the budget allows, or
+// else one through a balancer. If the client uses a relay, it also wants the leader.
 //
 // Threading: pure value.
 #ifndef LOCKD_CLIENT_SESSION_LINK_SPARE_PLAN_H_
@@ -35,6 +35,9 @@ class SparePlan {
   void Begin(LocalTime now, const NodeHello& used);
   [[nodiscard]] LocalTime NextDialAt(LocalTime now, const Address& address);
   [[nodiscard]] bool IsWanted(LocalTime now, const Address& address) const;
+  [[nodiscard]] bool MayKeep(const NodeHello& hello) const {
+    return hello.is_spare && hello.node != used_node_;
+  }
   // Returns the connections to close.
   [[nodiscard]] std::vector<LinkId> Surplus() const;
 
@@ -50,6 +53,7 @@ class SparePlan {
   Random& random_;
   size_t budget_;
   NodeId used_node_;
+  int misses_ = 0;  // dials in a row that a balancer has led to the node in use
   // If the node in use has not counted the connection as a spare, the principal is at its quota of
   // spares, and probably at the other nodes too.
   bool is_supported_ = true;

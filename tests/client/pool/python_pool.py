@@ -56,6 +56,8 @@ def main():
                 print("wanted", pool.spares_wanted(), flush=True)
             case "search":
                 pool.search(now, hint(*words))
+            case "silent":
+                pool.search(now, is_silent=True)
             case "take-back":
                 pool.take_back(used, now)
                 pool.search(now, hint(*words))

@@ -125,4 +125,4 @@ class Simulation:
             self.lose_leader(self.network.hint(node))
         elif is_silent != self._is_silent:
             self._is_silent = is_silent
-            self.send("search" if is_silent else "settle")
+            self.send("silent" if is_silent else "settle")

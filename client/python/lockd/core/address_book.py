@@ -25,6 +25,9 @@ class Address:
         self.is_tried = False  # in this search, by a dial or a poll
         self.failure: DialFailure | None = None  # in this search
 
+    def may_have_spare(self) -> bool:
+        return self.is_own or self.is_endpoint
+
 
 class AddressBook:
     def __init__(self, endpoints: list[Endpoint], outputs: Outputs) -> None:
@@ -39,9 +42,13 @@ class AddressBook:
     def __iter__(self) -> Iterator[Address]:
         return iter(self.endpoints + self.learned)
 
-    def may_have_spare(self, address: Address) -> bool:
+    def is_balancer(self, address: Address) -> bool:
         """A single endpoint is probably a balancer, through which a client cannot choose a node."""
-        return address.is_own or (address.is_endpoint and len(self.endpoints) > 1)
+        return address.is_endpoint and len(self.endpoints) == 1 and not address.is_own
+
+    def node_at(self, address: Address) -> int:
+        """Returns the node that the next dial will probably reach, or zero."""
+        return 0 if self.is_balancer(address) else address.node
 
     def is_leaders(self, address: Address | None, node: int) -> bool:
         """Returns whether the address or the node is that of the named leader."""

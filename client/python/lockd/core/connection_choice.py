@@ -11,12 +11,13 @@ class ConnectionChoice:
     """The leader is taken at once. A relay may have to wait, because the later move to the leader costs a handshake."""
 
     def __init__(self) -> None:
-        self._used_node = 0  # before this search
+        self._silent_leader = 0
         self._named_leader = 0  # by the last hello of this search that named one
         self._named_at = NEVER
 
-    def on_search(self, used_node: int) -> None:
-        self._used_node, self._named_leader = used_node, 0
+    def on_search(self, silent_leader: int) -> None:
+        """`silent_leader` is the leader of the link in use if that is still open, and otherwise zero."""
+        self._silent_leader, self._named_leader = silent_leader, 0
 
     def on_hello(self, link: Link, now: float) -> None:
         """Records a hello that arrives during a search, and names another node as the leader."""
@@ -29,6 +30,7 @@ class ConnectionChoice:
             return NEVER
         if not relay.offers(wire.FEATURE_POLL):  # The connection cannot be kept for later.
             return -NEVER
-        is_in_reach = leader is not relay.address and (self._named_leader == self._used_node or any(
-            link.state is not State.DIALING and (link.node == self._named_leader or link.address is leader) for link in links))
+        is_in_reach = self._named_leader == self._silent_leader or any(
+            link.node == self._named_leader or (link.address is leader and leader is not relay.address)
+            for link in links if link.state is not State.DIALING)
         return max(self._named_at + (timers.STEP + 3 * round_trip if is_in_reach else 0), relay.relay_at)

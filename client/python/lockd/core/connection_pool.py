@@ -72,8 +72,11 @@ class ConnectionPool:
 
     # ---- Modes
 
-    def search(self, now: float, hint: Any = None) -> None:
-        """Begins a search, or continues it. `hint` is a pb.LeaderHint; without one, a relay's leader comes first."""
+    def search(self, now: float, hint: Any = None, is_silent: bool = False) -> None:
+        """Begins a search, or continues it. `hint` is a pb.LeaderHint; without one, a relay's leader comes first.
+
+        If `is_silent`, the link in use stays open, and may still answer.
+        """
         book, self.due_at = self.book, now
         leader = book.learn(hint, now) if hint is not None else None
         if self.mode is Mode.SEARCHING:
@@ -87,8 +90,8 @@ class ConnectionPool:
             self._round_trip = self._used.round_trip
             self._search.back_off(self._used.address, now)
         self.mode = Mode.SEARCHING
-        self._choice.on_search(self._used.node if self._used else 0)
-        poll_at = self._search.begin(self._used.address if self._used else None, is_first, now)
+        self._choice.on_search(self._used.hello.leader.node_id if self._used and is_silent else 0)
+        poll_at = self._search.begin(self._used, is_first, self._spare_patience, now)
         for link in self.links.values():
             if link.state is State.SPARE:
                 link.due_at, link.is_unheard = poll_at, True
@@ -104,6 +107,9 @@ class ConnectionPool:
         self.mode, self.due_at, self._used = Mode.SETTLED, now, used
         self.book.leader = self.book.learn(used.hello.leader, now) if used.is_relay else None
         self.book.leader_node = used.hello.leader.node_id
+        for link in list(self.links.values()):  # The handshakes of a crowd would take the CPU that its first renewals need.
+            if not link.hello and self.book.is_balancer(link.address):
+                self._close(link)
         self._spares.begin(used, now)
 
     def stop(self) -> None:
@@ -193,7 +199,7 @@ class ConnectionPool:
         peers = self._search.peers_of(address)
         open_dials = sum(link.address is address and not link.hello for link in self.links.values())
         dial = Link(next(self._link_ids), address, now, self._outputs)
-        dial.node = address.node if address.is_own or not is_searching else 0
+        dial.node = self.book.node_at(address) if address.is_own or not is_searching else 0
         # Behind a balancer, the first dial may reach a frozen node, and the second a busy one.
         dial.is_short = open_dials >= (2 if address.is_endpoint and peers == 1 else 1)
         if dial.is_short:  # A new dial notices the end of a silence sooner than TCP's retransmission.
@@ -219,7 +225,7 @@ class ConnectionPool:
         round_trip = max(min(now - dial.since, timers.ROUND_TRIP_MAX), self._round_trip)
         dial.due_at = dial.since + self._limit(dial) + 3 * round_trip
         # A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
-        pause = self._member_patience if dial.address.is_own else STEP
+        pause = self._member_patience if dial.address.is_own or self._may_be_paused() else STEP
         dial.address.dial_at = max(dial.address.dial_at, dial.since + pause + 3 * self._round_trip)
         dial.overdue_at = dial.since + (pause if self._may_be_paused() else timers.OVERDUE) + 3 * self._round_trip
 
@@ -279,10 +285,11 @@ class ConnectionPool:
             self._keep_searching(link, leader, relay_at, now)
         elif is_successor:
             self._close(link)
-        elif link.offers(wire.FEATURE_SPARE):
+        elif self._spares.may_keep(link):
             self._keep(link, NEVER)
         else:
-            self.on_failure(link, "", DialFailure.TRANSIENT if link.is_reused else DialFailure.FULL, now)
+            is_refused = not link.offers(wire.FEATURE_SPARE) and not link.is_reused
+            self.on_failure(link, "", DialFailure.FULL if is_refused else DialFailure.TRANSIENT, now)
         return False
 
     def _keep_searching(self, link: Link, leader: Address | None, relay_at: float, now: float) -> None:

@@ -350,7 +350,7 @@ class Machine:
         elif pool.mode is not Mode.SEARCHING:
             if link:
                 pool.book.errors[link.endpoint] = "no response"
-            pool.search(now)
+            pool.search(now, is_silent=link is not None)
         wake_at = suspect_at if is_healthy else NEVER
         if not has_work and not pool.links:  # An idle client stays at its relay.
             return wake_at

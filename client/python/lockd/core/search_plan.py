@@ -19,19 +19,19 @@ class SearchPlan:
         self._retry_at = -NEVER
         self._book, self._probe, self._links, self._random = book, probe, links, random
 
-    def begin(self, used: Address | None, is_first: bool, now: float) -> float:
+    def begin(self, used: Link | None, is_first: bool, spare_patience: float, now: float) -> float:
         """Returns the time of the first polls. The addresses start one step apart, so a prompt node costs one handshake."""
         book = self._book
         if is_first:
             self.began_at = now
         start_at = now if is_first and book.leader else max(now, self._retry_at)
         self._random.shuffle(book.endpoints)  # A crowd spreads over the nodes.
-        book.endpoints.sort(key=lambda address: address is used)
+        book.endpoints.sort(key=lambda address: used is not None and address is used.address)
         endpoint_turns = itertools.count(1 if book.leader else 0)
         learned_turns = itertools.count(1 if book.leader or is_first else 0)
         for address in book:
             address.failure = None
-            address.is_tried = any(link.hello and link.node == address.node for link in self._links)
+            address.is_tried = any(link.hello and (link.node == address.node or link.address is address) for link in self._links)
             if address.is_tried:
                 turn = 1 if address.is_own else self.peers_of(address)  # An own address also waits until its spare is overdue.
             elif address is book.leader or not self._probe.cluster_id:
@@ -39,6 +39,9 @@ class SearchPlan:
             else:
                 turn = next(endpoint_turns if address.is_endpoint else learned_turns)
             address.dial_at = start_at + turn * STEP
+            if book.is_balancer(address) and used and any(link.hello and link.node != used.node for link in self._links):
+                # A spare will probably hear of the leader by then.
+                address.dial_at, address.is_tried = max(address.dial_at, self.began_at + spare_patience), True
         return start_at
 
     def peers_of(self, address: Address) -> int:
@@ -53,7 +56,7 @@ class SearchPlan:
                 return False
             if link.hello and link.node == address.node and now < link.overdue_at and has_one_node:
                 return False
-        node = address.node if self._book.may_have_spare(address) else 0  # A balancer has led there only by chance.
+        node = self._book.node_at(address) if address.may_have_spare() else 0
         return self._book.is_leaders(address, node) or not self._has_majority(now)
 
     def on_leader_named(self, leader: Address, node: int, round_trip: float, now: float) -> None:

@@ -36,6 +36,10 @@ final class Address {
     lostAt = now;
   }
 
+  boolean mayHaveSpare() {
+    return isOwn || isEndpoint;
+  }
+
   /** Each call puts the next IP address first, because a frozen node still accepts connections. */
   synchronized List<InetAddress> inTurn(List<InetAddress> ips) {
     ips.sort(Comparator.comparing(InetAddress::getHostAddress)); // Name servers rotate them.

@@ -27,8 +27,13 @@ final class AddressBook {
   }
 
   /** A single endpoint is probably a balancer, through which a client cannot choose a node. */
-  boolean mayHaveSpare(Address address) {
-    return address.isOwn || (address.isEndpoint && endpoints.size() > 1);
+  boolean isBalancer(Address address) {
+    return address.isEndpoint && endpoints.size() == 1 && !address.isOwn;
+  }
+
+  /** Returns the node that the next dial will probably reach, or zero. */
+  long nodeAt(Address address) {
+    return isBalancer(address) ? 0 : address.node;
   }
 
   /** Returns whether the address, which may be null, or the node is that of the named leader. */

@@ -10,12 +10,12 @@ import java.util.List;
  * <p>The leader is taken at once. A relay may have to wait, because the later move to the leader costs a handshake.
  */
 final class ConnectionChoice {
-  private long usedNode; // before this search
+  private long silentLeader; // of the link in use if that is still open, and otherwise zero
   private long namedLeader; // by the last hello of this search that named one
   private long namedAt = NEVER;
 
-  void onSearch(Link used) {
-    usedNode = used == null ? 0 : used.node;
+  void onSearch(long silentLeader) {
+    this.silentLeader = silentLeader;
     namedLeader = 0;
   }
 
@@ -29,8 +29,8 @@ final class ConnectionChoice {
   long relayAt(Link relay, Address leader, List<Link> links, long roundTrip) {
     if (!relay.hello.offers(Frame.FEATURE_RELAY)) return NEVER;
     if (!relay.hello.offers(Frame.FEATURE_POLL)) return -NEVER; // The connection cannot be kept for later.
-    boolean isInReach = leader != relay.address && (namedLeader == usedNode || links.stream()
-        .anyMatch(link -> link.state != Link.State.DIALING && (link.node == namedLeader || link.address == leader)));
+    boolean isInReach = namedLeader == silentLeader || links.stream().filter(link -> link.state != Link.State.DIALING)
+        .anyMatch(link -> link.node == namedLeader || (link.address == leader && leader != relay.address));
     return Math.max(namedAt + (isInReach ? Timers.STEP + 3 * roundTrip : 0), relay.relayAt);
   }
 }

@@ -108,13 +108,19 @@ final class ConnectionPool {
       search.backOff(used.address, now);
     }
     mode = Mode.SEARCHING;
-    choice.onSearch(used);
-    long pollAt = search.begin(used == null ? null : used.address, isFirst, now);
+    choice.onSearch(0);
+    long pollAt = search.begin(used, isFirst, sparePatience, now);
     for (Link link : links) {
       if (link.state != State.SPARE) continue;
       link.dueAt = pollAt;
       link.isUnheard = true;
     }
+  }
+
+  /** Begins a search while the link in use stays open, because it may still answer. */
+  void searchBeside(long now) {
+    search(null, now);
+    choice.onSearch(used.hello.leaderId());
   }
 
   /** Keeps the connection of a node that has lost its leader, in a link without history. Call {@link #search} next. */
@@ -132,6 +138,9 @@ final class ConnectionPool {
     dueAt = now;
     book.leader = link.hello.isLeader() ? null : book.learn(link.hello.leader(), now);
     book.leaderNode = link.hello.leaderId();
+    for (Link dial : List.copyOf(links)) { // The handshakes of a crowd would take the CPU that its first renewals need.
+      if (dial.hello == null && book.isBalancer(dial.address)) close(dial);
+    }
     spares.begin(link, now);
   }
 
@@ -210,7 +219,7 @@ final class ConnectionPool {
   void replace(Link spare) {
     spare.isOutdated = true;
     for (Address address : book.all()) {
-      if (address.node == spare.node) address.spareRefusals = 0;
+      if (address.node == spare.node || address == spare.address) address.spareRefusals = 0;
     }
     dueAt = -NEVER;
   }
@@ -231,7 +240,7 @@ final class ConnectionPool {
     // A new client has measured no round trip yet, so the connect serves as one.
     dial.dueAt = dial.since + limit(dial) + 3 * Math.max(Math.min(now - dial.since, Timers.ROUND_TRIP_MAX), roundTrip);
     // A member that has accepted a connection is busy or frozen, unless a proxy has accepted it in vain.
-    long pause = dial.address.isOwn ? memberPatience : STEP;
+    long pause = dial.address.isOwn || mayBePaused() ? memberPatience : STEP;
     dial.address.dialAt = Math.max(dial.address.dialAt, dial.since + pause + 3 * roundTrip);
     dial.overdueAt = dial.since + (mayBePaused() ? pause : Timers.OVERDUE) + 3 * roundTrip;
   }
@@ -272,7 +281,7 @@ final class ConnectionPool {
       if (link.address == address && link.hello == null) openDials++;
     }
     Link dial = new Link(address, new Connection(), !isSearching(), now);
-    dial.node = address.isOwn || !isSearching() ? address.node : 0;
+    dial.node = address.isOwn || !isSearching() ? book.nodeAt(address) : 0;
     // Behind a balancer, the first dial may reach a frozen node, and the second a busy one.
     dial.isShort = openDials >= (address.isEndpoint && peers == 1 ? 2 : 1);
     // A new dial notices the end of a silence sooner than TCP's retransmission.
@@ -353,10 +362,11 @@ final class ConnectionPool {
       keepSearching(link, leader, relayAt, now);
     } else if (isSuccessor) {
       close(link);
-    } else if (link.hello.offers(Frame.FEATURE_SPARE)) {
+    } else if (spares.mayKeep(link)) {
       keep(link, NEVER);
     } else {
-      onFailure(link, "", link.isReused ? DialFailure.TRANSIENT : DialFailure.FULL, now);
+      boolean isRefused = !link.hello.offers(Frame.FEATURE_SPARE) && !link.isReused;
+      onFailure(link, "", isRefused ? DialFailure.FULL : DialFailure.TRANSIENT, now);
     }
     return false;
   }

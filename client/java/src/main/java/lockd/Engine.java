@@ -449,9 +449,11 @@ final class Engine {
       if (pool.mode != ConnectionPool.Mode.SETTLED) pool.settle(link, now);
     } else if (!hasWork()) {
       pool.stop();
-    } else if (!pool.isSearching()) {
-      if (link != null) pool.book.errors.put(link.address, "no response");
+    } else if (!pool.isSearching() && link == null) {
       pool.search(null, now);
+    } else if (!pool.isSearching()) {
+      pool.book.errors.put(link.address, "no response");
+      pool.searchBeside(now);
     }
     if (now < poolDueAt()) return;
     try {

@@ -30,18 +30,18 @@ final class SearchPlan {
    * Returns the time of the first polls. The addresses start one step apart, so a prompt node costs one handshake.
    * {@code used} may be null.
    */
-  long begin(Address used, boolean isFirst, long now) {
+  long begin(Link used, boolean isFirst, long sparePatience, long now) {
     boolean hasHint = book.leader != null;
     if (isFirst) beganAt = now;
     long startAt = isFirst && hasHint ? now : Math.max(now, retryAt);
     Collections.shuffle(book.endpoints, random); // A crowd spreads over the nodes.
-    if (book.endpoints.contains(used)) Collections.rotate(book.endpoints, -1 - book.endpoints.indexOf(used)); // It goes last.
+    if (used != null) Collections.rotate(book.endpoints, -1 - book.endpoints.indexOf(used.address)); // It goes last.
     int endpointTurn = hasHint ? 1 : 0;
     int learnedTurn = hasHint || isFirst ? 1 : 0;
     for (Address address : book.all()) {
       address.failure = null;
       address.isTried = false;
-      for (Link link : links) address.isTried |= link.hello != null && link.node == address.node;
+      for (Link link : links) address.isTried |= link.hello != null && (link.node == address.node || link.address == address);
       int turn = 0;
       if (address.isTried) {
         turn = address.isOwn ? 1 : peersOf(address); // An own address also waits until its spare is overdue.
@@ -49,6 +49,10 @@ final class SearchPlan {
         turn = address.isEndpoint ? endpointTurn++ : learnedTurn++;
       }
       address.dialAt = startAt + turn * STEP;
+      if (book.isBalancer(address) && used != null && links.stream().anyMatch(it -> it.hello != null && it.node != used.node)) {
+        address.dialAt = Math.max(address.dialAt, beganAt + sparePatience); // A spare will probably hear of the leader by then.
+        address.isTried = true;
+      }
     }
     return startAt;
   }
@@ -64,7 +68,7 @@ final class SearchPlan {
       if (link.hello == null && link.address == address && (link.isAwaited || link.isShort)) return false;
       if (link.hello != null && link.node == address.node && now < link.overdueAt && hasOneNode) return false;
     }
-    long node = book.mayHaveSpare(address) ? address.node : 0; // A balancer has led there only by chance.
+    long node = address.mayHaveSpare() ? book.nodeAt(address) : 0;
     return book.isLeaders(address, node) || !hasMajority(now);
   }
 

@@ -21,6 +21,8 @@ final class Timers {
   static final long ROUND_TRIP_MAX = 600 * MILLISECOND;
   static final long SPARE_PAUSE_MIN = 2 * SECOND;
   static final long SPARE_PAUSE_MAX = 20 * SECOND;
+  static final long BALANCER_PAUSE_MIN = 6 * SECOND;
+  static final int BALANCER_TRIES = 5;
   static final long SPARE_LASTED = 5 * SECOND;
   static final long REFUSED_SPARE_PAUSE = 600 * SECOND;
   static final long LEADER_SPARE_POLL = 1 * SECOND;

@@ -55,6 +55,7 @@ public final class PoolAdapter {
         pool.takeBack(pool.used, now);
         pool.search(hint(words), now);
       }
+      case "silent" -> pool.searchBeside(now);
       case "settle" -> pool.settle(pool.used, now);
       case "served" -> {
         pool.used.isAccepted = true;
