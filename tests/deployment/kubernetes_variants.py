@@ -52,7 +52,7 @@ def check_pacing(host):
     delay = sum(probe.get("initialDelaySeconds", 0) + probe["periodSeconds"] for probe in probes)
     assert delay <= 3, f"after all pods restart, lockd-clients has no endpoints for up to {delay} s"
     pause = container["lifecycle"]["preStop"]["sleep"]["seconds"]
-    assert pause > 30, "a rollout must outlast the JVM's cache of names"
+    assert pause >= 30 + 30, "a rollout must outlast a cache of names, and then the longest pause before a spare is dialled"
     assert pod["terminationGracePeriodSeconds"] >= pause + 30, "the node needs time to stop after the pause"
 
 

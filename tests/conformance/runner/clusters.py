@@ -152,6 +152,17 @@ class TunnelledTlsNode(TunnelledNode):
     has_tls = True
 
 
+class HiddenCluster(Cluster):
+    """Three nodes that advertise unused addresses, as if a balancer hid them."""
+
+    def __init__(self, scope: unittest.TestCase) -> None:
+        self._advertised = [nodes.free_address(scope) for _ in range(3)]
+        super().__init__(scope, 3)
+
+    def start(self, node: int, *flags: str, programs: Path | None = None) -> None:
+        super().start(node, f"--client-advertise={self._advertised[node]}", *flags, programs=programs)
+
+
 class BalancedNode(TunnelledTlsNode):
     """The same behind HAProxy in TCP mode."""
 
@@ -222,11 +233,11 @@ def start_proxy(scope: unittest.TestCase, target: str, round_trip: float) -> Pro
     return proxy
 
 
-def start_balancer(scope: unittest.TestCase, targets: Sequence[str], sites: Sequence[str] = ()) -> str:
+def start_balancer(scope: unittest.TestCase, targets: Sequence[str], sites: Sequence[str] = (), maxconn: int = 2000) -> str:
     """Starts HAProxy in TCP mode, and returns its address. It checks the health of the targets if it has their `sites`."""
     address = nodes.free_address(scope)
     api = api_ports.reserve(scope, address)
     TcpBalancer(scope, address, api or nodes.free_address(scope), targets,
                 [api_ports.address_of(target) for target in targets] if api else targets,
-                sites or targets, "shipped" if sites else "none")
+                sites or targets, "shipped" if sites else "none", maxconn=maxconn)
     return address

@@ -2,7 +2,7 @@
 from runner.scenario import SCENARIOS
 
 from . import (survival, relays, signals, waits, slow_nodes, other_clusters, security, spares, losses, departures, options,
-               ownership, exclusion)
+               late_attach, ownership, exclusion)
 
 __all__ = ["SCENARIOS", "survival", "relays", "signals", "waits", "slow_nodes", "options", "ownership", "other_clusters",
-           "security", "spares", "losses", "departures", "exclusion"]
+           "security", "spares", "losses", "departures", "late_attach", "exclusion"]

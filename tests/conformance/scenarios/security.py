@@ -12,6 +12,8 @@ from runner.locks import Lock
 from runner.scenario import SHORT_CALL_TIMEOUT, TTL, Run, scenario
 from runner.verdicts import sleep_until
 
+_TOKEN_SWITCH_MAX = 30.0  # as in docs/operations/security.md
+
 
 def hold_through(run: Run, change: Callable[[PolicyNode], None]) -> None:
     """A client with a certificate and one with an access token hold locks until a whole TTL after the change."""
@@ -42,6 +44,33 @@ def wrong_new_credentials(run: Run) -> None:
         cluster.restart(0)
 
     hold_through(run, spoil)
+
+
+@scenario(cluster=PolicyNode, own_cluster=True, needs=["tls", "reload"])
+def rotated_access_token(run: Run) -> None:
+    """A running client takes up a new token, even if the policy learns of that token only later."""
+    cluster = run.cluster
+    assert isinstance(cluster, PolicyNode)
+
+    def rotate() -> None:
+        policy = cluster.folder / "policy.toml"
+        rules, old = policy.read_text().split("[[token]]")
+        new = cluster.ask("policy", "token", "billing-cron", "new.token")
+        (cluster.folder / "new.token").replace(cluster.folder / "billing-cron.token")
+        for tokens in f"[[token]]{old}{new}", new:
+            time.sleep(_TOKEN_SWITCH_MAX)
+            policy.write_text(rules + tokens)
+            cluster.ask("policy", "set", "policy.toml")
+
+    holder, idle = (run.client(identity=cluster.identity("billing-cron")) for _ in range(2))
+    hold = holder.acquire(run.new_lock())
+    idle.acquire(run.new_lock()).release()
+    run.group.together(rotate)
+    for client in holder, idle:
+        client.acquire(run.new_lock()).release()
+    hold.expect_held()
+    run.expect_recorded(hold)
+    hold.release()
 
 
 @scenario(cluster=DistantTlsCluster, own_cluster=True, needs=["tls"])

@@ -4,14 +4,16 @@ import time
 import unittest
 from collections.abc import Callable
 
+import nodes
 from runner.clients import Request
-from runner.clusters import Cluster
+from runner.clusters import Cluster, HiddenCluster, start_balancer, start_proxy
 from runner.episodes import DEFAULT_TTL
 from runner.scenario import Run, scenario
 from runner.verdicts import Rule, Violation, poll
 
 _HOLDERS = 20  # of each adapter; their 40 spares are within the limit of one process
 _HANDSHAKES_MAX = 2
+_BALANCER_PAUSE = 6.0  # The first dial for a spare has begun by then.
 _SESSION_AGE_MIN = 3.0  # A younger session may have its spares, but not yet know the members.
 _OUTAGE_TOLERATED = 1.0  # An election takes less. If a stalled node does not answer a spare, the client dials again.
 
@@ -34,8 +36,8 @@ def count_handshakes(cluster: Cluster, holders: int, harm: Callable[[Cluster, in
     def followers() -> set[int]:
         return {0, 1, 2} - {cluster.leader()}
 
-    def read(metric: str, nodes: set[int]) -> list[int]:
-        return [int(cluster.metric(node, metric)) for node in nodes]
+    def read(metric: str, among: set[int]) -> list[int]:
+        return [int(cluster.metric(node, metric)) for node in among]
 
     time.sleep(_SESSION_AGE_MIN)
     poll(lambda: min(read("spare_connections", followers())) >= holders)
@@ -70,3 +72,41 @@ for fault, harm in (("killed", Cluster.kill), ("frozen", Cluster.freeze)):
     for form, endpoint_count in (("all_endpoints", 3), ("one_endpoint", 1)):
         scenario(f"spares_{fault}_leader_{form}", needs=["tls", "native"], cluster=MutualTlsCluster, own_cluster=True,
                  own_process=True)(functools.partial(fail_over, harm=harm, endpoint_count=endpoint_count))
+
+
+class HiddenTlsCluster(HiddenCluster):
+    has_tls = True
+
+
+def survive_killed_leader(run: Run, hold: Request) -> None:
+    run.group.together(lambda: run.cluster.kill(run.cluster.leader()))
+    time.sleep(DEFAULT_TTL + 1)
+    hold.expect_held()
+    run.expect_recorded(hold)
+    hold.release()
+    run.expect_gone(hold)
+
+
+@scenario(needs=["tls", "native"], cluster=HiddenTlsCluster, own_cluster=True, own_process=True)
+def spare_through_balancer(run: Run) -> None:
+    """A holder at the leader gets a spare at a follower, which carries a failover in which no dial succeeds."""
+    leader = run.group.together(run.cluster.leader)
+    follower = (leader + 1) % 3
+    balancer = start_proxy(run.scope, run.cluster.endpoints[leader], 0)
+    all_holds: list[Request] = run.group.together(list)
+    hold = run.client([balancer.address], ttl=0, timeout=0).acquire(run.new_lock())
+    all_holds.append(hold)
+    balancer.balance(run.cluster.endpoints[follower])
+    if not run.group.together(lambda: poll(lambda: run.cluster.metric(follower, "spare_connections") >= len(all_holds))):
+        raise Violation(Rule.WRONG_RESULT, f"not all of {len(all_holds)} holders have a spare", _OUTAGE_TOLERATED)
+    balancer.balance(nodes.free_address(run.scope))
+    survive_killed_leader(run, hold)
+
+
+@scenario(needs=["tls", "native"], cluster=HiddenTlsCluster, own_cluster=True, own_process=True)
+def full_balancer(run: Run) -> None:
+    """A holder for whose spare HAProxy has no room keeps its lock, also when its node is killed."""
+    endpoints = run.cluster.addresses(run.group.together(run.cluster.leader))
+    hold = run.client([start_balancer(run.scope, endpoints, maxconn=1)], ttl=0, timeout=0).acquire(run.new_lock())
+    time.sleep(_BALANCER_PAUSE)
+    survive_killed_leader(run, hold)

@@ -55,7 +55,8 @@ class TcpBalancer:
     """
 
     def __init__(self, test: unittest.TestCase, address: str, api_address: str, endpoints: Sequence[str],
-                 apis: Sequence[str], sites: Sequence[str], checks: str = "shipped", launcher: Sequence[str] = ()) -> None:
+                 apis: Sequence[str], sites: Sequence[str], checks: str = "shipped", launcher: Sequence[str] = (),
+                 maxconn: int = 2000) -> None:
         self.address = address
         text = (_EXAMPLES / "haproxy-tcp.cfg").read_text()
         text = re.sub(r"(.* node1 .*\n)(.* node\d .*\n)+", lambda match: "".join(
@@ -65,7 +66,7 @@ class TcpBalancer:
             text = re.sub(r"(?m)^ *(default-server|use_backend) .*\n", "", text)
         if checks == "none":
             text = re.sub(r" (check port|track) .*", "", text)
-        words = {"0.0.0.0:7420": address, "0.0.0.0:7423": api_address, "maxconn 8000": "maxconn 2000"}
+        words = {"0.0.0.0:7420": address, "0.0.0.0:7423": api_address, "maxconn 16000": f"maxconn {maxconn}"}
         for number, (endpoint, api, site) in enumerate(zip(endpoints, apis, sites, strict=True), 1):
             words |= {f"10.0.0.{number}:7420 check port 7422": f"{endpoint} check port {site.split(':')[1]}",
                       f"10.0.0.{number}:7420": endpoint, f"10.0.0.{number}:7423": api}

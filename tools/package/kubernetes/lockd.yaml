@@ -84,7 +84,7 @@ spec:
       labels: {app.kubernetes.io/name: lockd}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "7422"}
     spec:
-      terminationGracePeriodSeconds: 65 # includes preStop
+      terminationGracePeriodSeconds: 90 # includes preStop
       automountServiceAccountToken: false
       enableServiceLinks: false # a Service named lockd-x would inject LOCKD_ variables
       securityContext:
@@ -157,7 +157,7 @@ spec:
           # meanwhile. Delaying readiness instead would leave lockd-clients empty after all pods restart, and drains
           # ignore minReadySeconds. Needs Kubernetes 1.30.
           lifecycle:
-            preStop: {sleep: {seconds: 35}}
+            preStop: {sleep: {seconds: 60}}
           resources: # no CPU limit, because throttling would delay heartbeats
             requests: {cpu: 500m, memory: 512Mi}
           securityContext:
