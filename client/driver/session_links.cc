@@ -147,11 +147,11 @@ void SessionLinks::OnFilesChecked(LocalTime now) {
   awaits_check_ = false;
   const CredentialSet newest = loop_.tls->Newest();
   if (std::exchange(newest_, newest) != newest) session_.pool().OnNewCredentials(now);
-  // Unlike a certificate, an access token is checked at each request.
+  // Unlike a certificate, an access token is checked at each request. Spares get it once it works.
   for (const auto& [link, entry] : entries_) {
     if (session_.IsAttachedOn(link) &&
         entry.connection->credentials().used[kTokenFile] != newest[kTokenFile])
-      session_.pool().ReplaceUsed(now, session_.server_address());
+      return session_.pool().ReplaceUsed(now, session_.server_address());
   }
   for (auto& [link, entry] : entries_) {
     if (!entry.is_answered || session_.Uses(link)) continue;
@@ -160,10 +160,13 @@ void SessionLinks::OnFilesChecked(LocalTime now) {
   }
 }
 
-// Another session may need these spares. A holder pings often enough to notice that without a timer.
+// Another session may need these spares, or the token may change. A holder pings often enough to
+// notice that without a timer.
 LocalTime SessionLinks::NextWakeup() const {
-  if (review_at_ == kNeverLocal || session_.config().has_standbys) return kNeverLocal;
-  return session_.pool().budget() > 0 && session_.hold_count() == 0 ? review_at_ : kNeverLocal;
+  if (review_at_ == kNeverLocal || session_.hold_count() > 0) return kNeverLocal;
+  if (session_.pool().budget() > 0 && !session_.config().has_standbys) return review_at_;
+  if (!loop_.tls->has_token()) return kNeverLocal;
+  return awaits_check_ ? review_at_ : std::max(review_at_, check_credentials_at_);
 }
 
 // ---- Events

@@ -6,8 +6,9 @@ import "time"
 // docs/reference/protocol.md). The leader is taken at once. A relay may have to wait, because the
 // later move to the leader costs a handshake.
 type connectionChoice struct {
-	silentLeader uint64 // of the link in use if that is still open, and otherwise zero
-	namedLeader  uint64 // by the last hello of this search that named one
+	patience     time.Duration // for the named leader, without the round trips
+	silentLeader uint64        // of the link in use if that is still open, and otherwise zero
+	namedLeader  uint64        // by the last hello of this search that named one
 	namedAt      time.Duration
 }
 
@@ -35,7 +36,7 @@ func (c *connectionChoice) relayAt(relay *link, leader *address, links []*link, 
 	})
 	var wait time.Duration
 	if isInReach {
-		wait = step + 3*roundTrip
+		wait = c.patience + 3*roundTrip
 	}
 	return max(c.namedAt+wait, relay.relayAt)
 }

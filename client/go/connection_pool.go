@@ -62,6 +62,7 @@ func newConnectionPool(config *Config, random *rand.Rand, outputs poolOutputs) *
 	p.probe = clusterProbe{book: &p.book, outputs: outputs, followAt: never}
 	p.searchPlan = searchPlan{book: &p.book, probe: &p.probe, links: &p.links, random: random, retryAt: -never}
 	p.sparePlan = sparePlan{book: &p.book, links: &p.links, random: random, isSupported: true}
+	p.choice.patience = min(p.sparePatience, relayWaitMax)
 	p.memberPatience = clamp(window/5*2, step, memberPatienceMax)
 	return p
 }
@@ -419,7 +420,7 @@ func (p *connectionPool) evaluate(l *link, mayTake bool, now time.Duration) bool
 		p.keepSearching(l, leader, relayAt, now)
 	case isSuccessor:
 		p.close(l)
-	case p.sparePlan.mayKeep(l):
+	case p.sparePlan.onHello(l):
 		p.keep(l, never)
 	case l.isReused || l.offers(featureSpare):
 		p.onFailure(l, "", failureTransient, now)

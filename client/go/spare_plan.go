@@ -72,7 +72,15 @@ func (s *sparePlan) isWanted(a *address, now time.Duration) bool {
 	return isLeaders || (hasRoom && a.mayHaveSpare() && s.needs(node))
 }
 
-func (s *sparePlan) mayKeep(l *link) bool { return l.offers(featureSpare) && l.node != s.usedNode }
+// onHello reports whether the link can be a spare.
+func (s *sparePlan) onHello(l *link) bool {
+	if l.node == s.usedNode {
+		s.misses++
+		return false
+	}
+	s.misses = 0
+	return l.offers(featureSpare)
+}
 
 // surplus returns the links to close. Those that have answered are kept first.
 func (s *sparePlan) surplus() (surplus []*link) {
@@ -104,12 +112,7 @@ func (s *sparePlan) onFailure(failed *link, isRefused bool, now time.Duration) {
 			l.isOutdated = false
 		}
 	}
-	if failed.hello != nil && failed.node == s.usedNode {
-		s.misses++
-		isRefused = isRefused || s.misses >= balancerTries
-	} else if failed.hello != nil {
-		s.misses = 0
-	}
+	isRefused = isRefused || (failed.hello != nil && s.misses >= balancerTries)
 	for _, a := range s.book.all() {
 		mayReachIt := a.node == failed.node || s.book.isBalancer(a)
 		if a != failed.address && (failed.hello == nil || !mayReachIt) {

@@ -59,8 +59,10 @@ func (s *spares) replaceOutdated() {
 		s.newest = newest
 		c.pool.onNewCredentials(c.clock())
 	}
-	if c.link != nil && c.link.identity.token != newest.token { // Unlike a certificate, it is checked at each request.
+	// Unlike a certificate, an access token is checked at each request. Spares get it once it works.
+	if c.link != nil && c.link.identity.token != newest.token {
 		c.pool.replaceUsed(c.clock())
+		return
 	}
 	for _, l := range c.pool.links {
 		if l.state == stateSpare && l.versionsTried != newest {

@@ -18,6 +18,7 @@ const (
 	pollTimeout       = 6 * time.Second
 	majorityTrust     = 10 * time.Second
 	memberPatienceMax = 2 * time.Second
+	relayWaitMax      = 500 * time.Millisecond
 	roundTripMax      = 600 * time.Millisecond
 	sparePauseMin     = 2 * time.Second
 	sparePauseMax     = 20 * time.Second

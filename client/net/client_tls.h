@@ -78,6 +78,7 @@ class ClientTls {
   // Records that the cluster has served a request on the connection.
   void OnAccepted(const DialCredentials& dial);
 
+  [[nodiscard]] bool has_token() const { return !sources_[kTokenFile].path.empty(); }
   // Reloads, and returns true if the connection does not have the newest access token.
   [[nodiscard]] bool HasNewerToken(const DialCredentials& dial);
   // Returns true if the credential that names the principal is new, and has not worked yet.
@@ -109,7 +110,7 @@ class ClientTls {
   [[nodiscard]] absl::StatusOr<std::shared_ptr<tls::TlsContext>> MakeContext(
       const CredentialText& authority, const CredentialText& certificate) const;
   [[nodiscard]] CredentialKind principal_kind() const {
-    return sources_[kTokenFile].path.empty() ? kCertificateFile : kTokenFile;
+    return has_token() ? kTokenFile : kCertificateFile;
   }
 
   std::array<Source, kCredentialKinds> sources_;

@@ -73,8 +73,10 @@ class Spares:
         if newest != self._newest:
             self._newest = newest
             pool.on_new_credentials(now)
-        if self._machine.access_token not in (b"", *newest[2].content):  # Unlike a certificate, it is checked at each request.
+        # Unlike a certificate, an access token is checked at each request. Spares get it once it works.
+        if self._machine.access_token not in (b"", *newest[2].content):
             pool.replace_used(now)
+            return
         for link in pool.links.values():
             if link.state is State.SPARE and self._transports[link.id].versions_tried != newest:
                 self._transports[link.id].versions_tried = newest

@@ -23,7 +23,8 @@ LocalTime ConnectionChoice::RelayAt(const PooledConnection& relay) const {
   };
   const bool is_in_reach =
       hello.leader == silent_leader_ || std::ranges::any_of(connections_, reaches_leader);
-  const int64_t wait_ns = is_in_reach ? kStepMs * kNanosPerMilli + 3 * times_.round_trip_ns : 0;
+  const int64_t patience_ns = std::min(times_.spare_patience_ns, kRelayWaitMsMax * kNanosPerMilli);
+  const int64_t wait_ns = is_in_reach ? patience_ns + 3 * times_.round_trip_ns : 0;
   return std::max(named_at_ + wait_ns, relay.relay_at);
 }
 

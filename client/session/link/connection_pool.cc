@@ -109,7 +109,9 @@ void ConnectionPool::Settle(LocalTime now) {
   mode_ = Mode::kSettled;
   wakeup_ = LocalTime();
   book_.SetLeader(now, {used_.leader, used_.leader_address});
-  for (Connection& connection : connections_) connection.hello.leader = NodeId();
+  for (Connection& connection : connections_) {
+    if (connection.hello.leads()) connection.hello.leader = NodeId();  // for AwaitsNotice
+  }
   // The handshakes of a crowd would take the CPU that its first renewals need.
   CloseIf([&](const Connection& each) {
     const Address* const address = book_.Find(each.address);
@@ -363,7 +365,7 @@ void ConnectionPool::KeepOrClose(LocalTime now, Connection& connection) {
       errors_.NoteSilence(connection.address, kNoLeader);  // An error of this node explains more.
     }
   }
-  if (is_searching() ? hello.is_spare || hello.offers_poll : spares_.MayKeep(hello)) {
+  if (is_searching() ? hello.is_spare || hello.offers_poll : spares_.OnHello(hello)) {
     connection.due = PollAt(now, connection);
     if (is_searching()) search_.OnKept(now, connection);
     CloseIf([&](const Connection& each) {

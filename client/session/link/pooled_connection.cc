@@ -44,9 +44,8 @@ void PooledConnection::OnPoll(LocalTime now, const PoolTimes& times) {
   state = State::kPolled;
   since = now;
   due = AddMs(now, kPollTimeoutMs) + times.round_trip_ns;
-  const int64_t usual_ns = kOverdueMs * kNanosPerMilli;
   overdue_at = now + times.round_trip_ns +
-               (is_unheard ? std::min(usual_ns, times.spare_patience_ns) : usual_ns);
+               (is_unheard ? times.spare_patience_ns : kOverdueMs * kNanosPerMilli);
 }
 
 }  // namespace lockd::client

@@ -26,7 +26,7 @@ SessionTimeouts::SessionTimeouts(const SessionConfig& config) {
   silence_ns_max = base_timeout_ms * kNanosPerMilli;
   answer_ns = 3 * base_timeout_ms * kNanosPerMilli;
   member_patience_ns = std::min<int64_t>(window_ms * 2 / 5, kMemberPatienceMsMax) * kNanosPerMilli;
-  spare_patience_ns = std::min<int64_t>(window_ms / 10, 2'000) * kNanosPerMilli;
+  spare_patience_ns = std::min<int64_t>(window_ms / 10, kOverdueMs) * kNanosPerMilli;
   standby_busy_ns = std::min(window_ms / 10, connect_ms_max) * kNanosPerMilli;
   standby_ping_ns = std::clamp<int64_t>(window_ms / 10, 100, 5'000) * kNanosPerMilli;
   standby_silence_ns = std::min(window_ms / 20, base_timeout_ms) * kNanosPerMilli;

@@ -46,6 +46,11 @@ bool SparePlan::IsWanted(LocalTime now, const Address& address) const {
   return is_leaders || (has_room && address.may_have_spare() && Needs(node));
 }
 
+bool SparePlan::OnHello(const NodeHello& hello) {
+  misses_ = hello.node == used_node_ ? misses_ + 1 : 0;
+  return hello.is_spare && misses_ == 0;
+}
+
 // Connections that have answered are kept first.
 std::vector<LinkId> SparePlan::Surplus() const {
   size_t kept = 0;
@@ -81,7 +86,6 @@ void SparePlan::OnFailure(LocalTime now, const PooledConnection& failed, bool is
   // A node that closes each spare at once is dialled less and less often.
   const bool has_lasted =
       failed.has_answered() && now >= AddMs(failed.connected_at, kSpareLastedMs);
-  if (failed.has_answered()) misses_ = failed.hello.node == used_node_ ? misses_ + 1 : 0;
   is_refused |= failed.has_answered() && misses_ >= kBalancerTries;
   for (Address& address : book_.addresses()) {
     const bool may_reach_it = address.node == failed.hello.node || book_.IsBalancer(address);

@@ -35,9 +35,8 @@ class SparePlan {
   void Begin(LocalTime now, const NodeHello& used);
   [[nodiscard]] LocalTime NextDialAt(LocalTime now, const Address& address);
   [[nodiscard]] bool IsWanted(LocalTime now, const Address& address) const;
-  [[nodiscard]] bool MayKeep(const NodeHello& hello) const {
-    return hello.is_spare && hello.node != used_node_;
-  }
+  // Returns true if the connection can be a spare.
+  [[nodiscard]] bool OnHello(const NodeHello& hello);
   // Returns the connections to close.
   [[nodiscard]] std::vector<LinkId> Surplus() const;
 

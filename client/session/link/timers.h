@@ -18,6 +18,7 @@ inline constexpr int64_t kOverdueMs = 1'000;
 inline constexpr int64_t kPollTimeoutMs = 6'000;
 inline constexpr int64_t kMajorityTrustMs = 10'000;
 inline constexpr int64_t kMemberPatienceMsMax = 2'000;
+inline constexpr int64_t kRelayWaitMsMax = 500;
 inline constexpr int64_t kRoundTripMsMax = 600;
 inline constexpr int64_t kSparePauseMsMin = 2'000;
 inline constexpr int64_t kSparePauseMsMax = 20'000;

@@ -2,16 +2,16 @@
 import contextlib
 import functools
 import socket
-import struct
 import threading
 import unittest
+from collections.abc import Iterator
 
 import nodes
 from lockd.core import wire
 from runner import api_ports
 from runner.clusters import HiddenCluster
 from runner.scenario import Run, scenario
-from runner.verdicts import TIMEOUT, Inconclusive, Rule, Violation, poll
+from runner.verdicts import TIMEOUT, Rule, Violation, poll
 
 _OUTAGE_TOLERATED = 0.2  # A search dials beside a poll that takes longer.
 
@@ -27,22 +27,17 @@ class AttachHolder:
         self.address = nodes.free_address(scope)
         api_ports.reserve(scope, self.address)
         self.clients: list[socket.socket] = []
+        self.attached: list[socket.socket] = []  # one for each reply to an attach
         self._held: tuple[socket.socket, bytes] | None = None
         self._scope, self._target = scope, _parse(target)
         listener = scope.enterContext(socket.create_server(_parse(self.address)))
         scope.addCleanup(listener.shutdown, socket.SHUT_RDWR)
         threading.Thread(target=self._accept, args=(listener,), daemon=True).start()
 
-    def has_attach(self) -> bool:
-        return self._held is not None
-
     def deliver(self) -> None:
-        """Returns when the leader has answered the attach."""
         assert self._held
         node, attach = self._held
         node.sendall(attach)
-        if not poll(lambda: node.fileno() < 0):
-            raise RuntimeError("the late attach got no reply")
 
     def _accept(self, listener: socket.socket) -> None:
         with contextlib.suppress(OSError):
@@ -55,23 +50,28 @@ class AttachHolder:
                     threading.Thread(target=forward, args=(client, node), daemon=True).start()
 
     def _forward_requests(self, client: socket.socket, node: socket.socket) -> None:
-        with contextlib.suppress(OSError, struct.error):
-            while True:
-                length = client.recv(4, socket.MSG_WAITALL)
-                frame = length + client.recv(struct.unpack("<I", length)[0] - 4, socket.MSG_WAITALL)
-                if frame[8] == wire.ATTACH and self._held is None:
+        with contextlib.suppress(OSError):
+            for opcode, frame in _frames(client):
+                if opcode == wire.ATTACH and self._held is None:
                     self._held = node, frame
                     client.shutdown(socket.SHUT_RDWR)
                     return
                 node.sendall(frame)
-        with contextlib.suppress(OSError):
             node.shutdown(socket.SHUT_RDWR)
 
-    @staticmethod
-    def _forward_replies(client: socket.socket, node: socket.socket) -> None:
-        with contextlib.suppress(OSError), node:
-            while data := node.recv(1 << 16):
-                client.sendall(data)
+    def _forward_replies(self, client: socket.socket, node: socket.socket) -> None:
+        with contextlib.suppress(OSError):
+            for opcode, frame in _frames(node):
+                client.sendall(frame)
+                if opcode == wire.ATTACH:
+                    self.attached.append(client)
+            client.shutdown(socket.SHUT_RDWR)
+
+
+def _frames(source: socket.socket) -> Iterator[tuple[int, bytes]]:
+    while length := source.recv(4, socket.MSG_WAITALL):
+        frame = length + source.recv(int.from_bytes(length, "little") - 4, socket.MSG_WAITALL)
+        yield frame[8], frame
 
 
 def _parse(address: str) -> tuple[str, int]:
@@ -81,25 +81,23 @@ def _parse(address: str) -> tuple[str, int]:
 
 def attach_late(run: Run, offset: int) -> None:
     proxy = AttachHolder(run.scope, run.cluster.addresses(run.cluster.leader())[offset])
-    client = run.client([proxy.address])
-    hold = client.acquire(run.new_lock())
-    for connection in proxy.clients:
+    hold = run.client([proxy.address]).acquire(run.new_lock())
+    for connection in list(proxy.clients):
         with contextlib.suppress(OSError):
             connection.shutdown(socket.SHUT_RDWR)
-    if not poll(proxy.has_attach):
-        raise Inconclusive("the client has sent no attach")
-    client.acquire(run.new_lock()).release()
-    connections = len(proxy.clients)
+    if not poll(lambda: proxy.attached):
+        raise Violation(Rule.LATE, f"{hold} has not attached again", TIMEOUT / 4)
 
     proxy.deliver()
-    client.acquire(run.new_lock()).release()
+    if not poll(lambda: len(proxy.attached) > 1):
+        raise Violation(Rule.LATE, f"{hold} has not noticed the late attach", TIMEOUT / 4)
+    if proxy.attached[1] is not proxy.attached[0]:
+        raise Violation(Rule.WRONG_RESULT, f"{hold} has changed its connection after a late attach", _OUTAGE_TOLERATED)
     hold.expect_held()
     hold.release()
     run.expect_gone(hold)
-    if len(proxy.clients) > connections:
-        raise Violation(Rule.WRONG_RESULT, f"{hold} has dialled again after a late attach", _OUTAGE_TOLERATED)
 
 
 for route, offset in ("direct", 0), ("relayed", 1):
-    scenario(f"late_attach_{route}", needs=["native", "one-process"], cluster=PlainHiddenCluster)(
+    scenario(f"late_attach_{route}", needs=["native"], cluster=PlainHiddenCluster)(
         functools.partial(attach_late, offset=offset))

@@ -10,7 +10,8 @@ from .operations import NEVER
 class ConnectionChoice:
     """The leader is taken at once. A relay may have to wait, because the later move to the leader costs a handshake."""
 
-    def __init__(self) -> None:
+    def __init__(self, spare_patience: float) -> None:
+        self._patience = min(spare_patience, timers.RELAY_WAIT_MAX)
         self._silent_leader = 0
         self._named_leader = 0  # by the last hello of this search that named one
         self._named_at = NEVER
@@ -33,4 +34,4 @@ class ConnectionChoice:
         is_in_reach = self._named_leader == self._silent_leader or any(
             link.node == self._named_leader or (link.address is leader and leader is not relay.address)
             for link in links if link.state is not State.DIALING)
-        return max(self._named_at + (timers.STEP + 3 * round_trip if is_in_reach else 0), relay.relay_at)
+        return max(self._named_at + (self._patience + 3 * round_trip if is_in_reach else 0), relay.relay_at)

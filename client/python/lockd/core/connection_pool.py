@@ -37,7 +37,7 @@ class ConnectionPool:
         self._spares = SparePlan(self.book, self.links.values(), random)
         self._member_patience = clamp(config.silence_max * 2 / 5, STEP, timers.MEMBER_PATIENCE_MAX)
         self._spare_patience = min(config.silence_max / 10, timers.OVERDUE)
-        self._choice = ConnectionChoice()
+        self._choice = ConnectionChoice(self._spare_patience)
         self._outputs = outputs
         self._link_ids = itertools.count(1)
         self._used: Link | None = None  # the link that was found last
@@ -285,7 +285,7 @@ class ConnectionPool:
             self._keep_searching(link, leader, relay_at, now)
         elif is_successor:
             self._close(link)
-        elif self._spares.may_keep(link):
+        elif self._spares.on_hello(link):
             self._keep(link, NEVER)
         else:
             is_refused = not link.offers(wire.FEATURE_SPARE) and not link.is_reused

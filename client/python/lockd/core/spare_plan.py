@@ -48,8 +48,10 @@ class SparePlan:
         has_room = not any(link.hello for link in current) if self._book.is_balancer(address) else len(current) < self.budget
         return is_leaders or (has_room and address.may_have_spare() and self._needs(node))
 
-    def may_keep(self, link: Link) -> bool:
-        return link.offers(wire.FEATURE_SPARE) and link.node != self._used_node
+    def on_hello(self, link: Link) -> bool:
+        """Returns whether the link can be a spare."""
+        self._misses = self._misses + 1 if link.node == self._used_node else 0
+        return link.offers(wire.FEATURE_SPARE) and not self._misses
 
     def surplus(self) -> list[Link]:
         """Returns the links to close. Those that have answered are kept first."""
@@ -73,9 +75,7 @@ class SparePlan:
         for link in self._links:
             if link.address is failed.address and failed.node != self._used_node:  # Its replacement has failed.
                 link.is_outdated = False
-        if failed.hello:
-            self._misses = self._misses + 1 if failed.node == self._used_node else 0
-            is_refused |= self._misses >= timers.BALANCER_TRIES
+        is_refused |= failed.hello is not None and self._misses >= timers.BALANCER_TRIES
         for address in self._book:
             may_reach_it = address.node == failed.node or self._book.is_balancer(address)
             if address is not failed.address and not (failed.hello and may_reach_it):

@@ -10,9 +10,14 @@ import java.util.List;
  * <p>The leader is taken at once. A relay may have to wait, because the later move to the leader costs a handshake.
  */
 final class ConnectionChoice {
+  private final long patience; // for the named leader, without the round trips
   private long silentLeader; // of the link in use if that is still open, and otherwise zero
   private long namedLeader; // by the last hello of this search that named one
   private long namedAt = NEVER;
+
+  ConnectionChoice(long sparePatience) {
+    patience = Math.min(sparePatience, Timers.RELAY_WAIT_MAX);
+  }
 
   void onSearch(long silentLeader) {
     this.silentLeader = silentLeader;
@@ -31,6 +36,6 @@ final class ConnectionChoice {
     if (!relay.hello.offers(Frame.FEATURE_POLL)) return -NEVER; // The connection cannot be kept for later.
     boolean isInReach = namedLeader == silentLeader || links.stream().filter(link -> link.state != Link.State.DIALING)
         .anyMatch(link -> link.node == namedLeader || (link.address == leader && leader != relay.address));
-    return Math.max(namedAt + (isInReach ? Timers.STEP + 3 * roundTrip : 0), relay.relayAt);
+    return Math.max(namedAt + (isInReach ? patience + 3 * roundTrip : 0), relay.relayAt);
   }
 }

@@ -33,7 +33,7 @@ final class ConnectionPool {
 
   private final SearchPlan search;
   private final SparePlan spares;
-  private final ConnectionChoice choice = new ConnectionChoice();
+  private final ConnectionChoice choice;
   private final Consumer<Link> connect;
   private final Consumer<String> warn;
   private final long sparePatience;
@@ -49,6 +49,7 @@ final class ConnectionPool {
     spares = new SparePlan(book, links, random);
     memberPatience = Timers.clamp(settings.outageMax() / 5 * 2, STEP, Timers.MEMBER_PATIENCE_MAX);
     sparePatience = Math.min(settings.outageMax() / 10, Timers.OVERDUE);
+    choice = new ConnectionChoice(sparePatience);
     this.connect = connect;
     this.warn = warn;
   }
@@ -362,7 +363,7 @@ final class ConnectionPool {
       keepSearching(link, leader, relayAt, now);
     } else if (isSuccessor) {
       close(link);
-    } else if (spares.mayKeep(link)) {
+    } else if (spares.onHello(link)) {
       keep(link, NEVER);
     } else {
       boolean isRefused = !link.hello.offers(Frame.FEATURE_SPARE) && !link.isReused;

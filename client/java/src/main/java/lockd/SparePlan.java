@@ -67,8 +67,10 @@ final class SparePlan {
     return isLeaders || (current < (isBalancer ? 1 : budget) && address.mayHaveSpare() && needs(node));
   }
 
-  boolean mayKeep(Link link) {
-    return link.hello.offers(Frame.FEATURE_SPARE) && link.node != usedNode;
+  /** Returns whether the link can be a spare. */
+  boolean onHello(Link link) {
+    misses = link.node == usedNode ? misses + 1 : 0;
+    return link.hello.offers(Frame.FEATURE_SPARE) && misses == 0;
   }
 
   /** Returns the links to close. Those that have answered are kept first. */
@@ -102,7 +104,6 @@ final class SparePlan {
     }
     boolean hasAnswered = failed.hello != null;
     boolean hasLasted = hasAnswered && now >= failed.dialedAt + Timers.SPARE_LASTED;
-    if (hasAnswered) misses = failed.node == usedNode ? misses + 1 : 0;
     boolean givesUp = isRefused || (hasAnswered && misses >= Timers.BALANCER_TRIES);
     for (Address address : book.all()) {
       boolean mayReachIt = address.node == failed.node || book.isBalancer(address);

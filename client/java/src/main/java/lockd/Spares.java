@@ -75,8 +75,11 @@ final class Spares {
     newest = null;
     if (!version.equals(lastRead)) pool.onNewCredentials(now);
     lastRead = version;
-    // Unlike a certificate, an access token is checked at each request.
-    if (usedToken() != null && !usedToken().equals(version.token())) pool.replaceUsed(now);
+    // Unlike a certificate, an access token is checked at each request. Spares get it once it works.
+    if (usedToken() != null && !usedToken().equals(version.token())) {
+      pool.replaceUsed(now);
+      return;
+    }
     for (Link link : pool.links) {
       if (link.state != Link.State.SPARE || version.equals(link.connection.versionTried)) continue;
       link.connection.versionTried = version;

@@ -18,6 +18,7 @@ final class Timers {
   static final long POLL_TIMEOUT = 6 * SECOND;
   static final long MAJORITY_TRUST = 10 * SECOND;
   static final long MEMBER_PATIENCE_MAX = 2 * SECOND;
+  static final long RELAY_WAIT_MAX = 500 * MILLISECOND;
   static final long ROUND_TRIP_MAX = 600 * MILLISECOND;
   static final long SPARE_PAUSE_MIN = 2 * SECOND;
   static final long SPARE_PAUSE_MAX = 20 * SECOND;
