@@ -10,15 +10,16 @@ type connectionChoice struct {
 	silentLeader uint64        // of the link in use if that is still open, and otherwise zero
 	namedLeader  uint64        // by the last hello of this search that named one
 	namedAt      time.Duration
+	hasDialed    bool // A new dial has answered, so older links that are still silent have lost packets.
 }
 
 func (c *connectionChoice) onSearch(silentLeader uint64) {
-	c.silentLeader, c.namedLeader = silentLeader, 0
+	c.silentLeader, c.namedLeader, c.hasDialed = silentLeader, 0, false
 }
 
-// onHello records a hello that arrives during a search, and names another node as the leader.
 func (c *connectionChoice) onHello(l *link, now time.Duration) {
-	if leader := l.hello.Leader.GetNodeId(); leader != c.namedLeader {
+	c.hasDialed = c.hasDialed || !l.isReused
+	if leader := l.hello.Leader.GetNodeId(); leader != 0 && leader != c.namedLeader {
 		c.namedLeader, c.namedAt = leader, now
 	}
 }
@@ -31,8 +32,9 @@ func (c *connectionChoice) relayAt(relay *link, leader *address, links []*link, 
 	if !relay.offers(featurePoll) { // The connection cannot be kept for later.
 		return -never
 	}
-	isInReach := c.namedLeader == c.silentLeader || some(links, func(l *link) bool {
-		return l.state != stateDialing && (l.node == c.namedLeader || (l.address == leader && leader != relay.address))
+	isInReach := (c.namedLeader == c.silentLeader && !c.hasDialed) || some(links, func(l *link) bool {
+		mayAnswer := l.state != stateDialing && !(c.hasDialed && l.isUnheard)
+		return mayAnswer && (l.node == c.namedLeader || (l.address == leader && leader != relay.address))
 	})
 	var wait time.Duration
 	if isInReach {

@@ -401,8 +401,8 @@ func (p *connectionPool) onFrame(l *link, f frame, now time.Duration) {
 // evaluate takes a link that has answered and returns true, or else keeps or closes it.
 func (p *connectionPool) evaluate(l *link, mayTake bool, now time.Duration) bool {
 	leader, relayAt := p.book.learn(l.hello.Leader, now), never
+	p.choice.onHello(l, now)
 	if p.isSearching() && l.isRelay() && leader != nil {
-		p.choice.onHello(l, now)
 		relayAt = p.choice.relayAt(l, leader, p.links, p.roundTrip)
 	}
 	isUsable := now >= relayAt || (!l.isRelay() && (p.isSearching() || p.book.leader != nil))

@@ -23,6 +23,7 @@ class ConnectionChoice {
   void OnSearch(NodeId silent_leader) {
     silent_leader_ = silent_leader;
     named_leader_ = NodeId();
+    has_dialled_ = false;
   }
   void OnHello(LocalTime now, const NodeHello& hello);
 
@@ -35,6 +36,8 @@ class ConnectionChoice {
   NodeId silent_leader_;
   NodeId named_leader_;  // by the last hello of this search that named one
   LocalTime named_at_;
+  // A new dial has answered, so older connections that are still silent have lost packets.
+  bool has_dialled_ = false;
 };
 
 }  // namespace lockd::client

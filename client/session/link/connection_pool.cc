@@ -298,8 +298,8 @@ std::optional<ConnectionPool::Found> ConnectionPool::OnBytes(LocalTime now, Link
     if (!hello) continue;
     Address* const address = book_.Find(connection->address);
     if (address != nullptr && !connection->has_answered()) address->node = hello->node;
-    choice_.OnHello(now, *hello);
     connection->OnHello(now, *std::move(hello));
+    choice_.OnHello(now, connection->hello);
     const bool is_successor = std::exchange(connection->is_successor, false) && !is_searching();
     if (is_successor ? MaySucceed(connection->hello, used_) : IsUsable(now, *connection))
       return Take(now, *connection);

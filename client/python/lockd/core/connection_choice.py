@@ -15,14 +15,15 @@ class ConnectionChoice:
         self._silent_leader = 0
         self._named_leader = 0  # by the last hello of this search that named one
         self._named_at = NEVER
+        self._has_dialed = False  # A new dial has answered, so older links that are still silent have lost packets.
 
     def on_search(self, silent_leader: int) -> None:
         """`silent_leader` is the leader of the link in use if that is still open, and otherwise zero."""
-        self._silent_leader, self._named_leader = silent_leader, 0
+        self._silent_leader, self._named_leader, self._has_dialed = silent_leader, 0, False
 
     def on_hello(self, link: Link, now: float) -> None:
-        """Records a hello that arrives during a search, and names another node as the leader."""
-        if link.hello.leader.node_id != self._named_leader:
+        self._has_dialed |= not link.is_reused
+        if link.hello.leader.node_id not in (0, self._named_leader):
             self._named_leader, self._named_at = link.hello.leader.node_id, now
 
     def relay_at(self, relay: Link, leader: Address, links: Iterable[Link], round_trip: float) -> float:
@@ -31,7 +32,7 @@ class ConnectionChoice:
             return NEVER
         if not relay.offers(wire.FEATURE_POLL):  # The connection cannot be kept for later.
             return -NEVER
-        is_in_reach = self._named_leader == self._silent_leader or any(
+        is_in_reach = (self._named_leader == self._silent_leader and not self._has_dialed) or any(
             link.node == self._named_leader or (link.address is leader and leader is not relay.address)
-            for link in links if link.state is not State.DIALING)
+            for link in links if link.state is not State.DIALING and not (self._has_dialed and link.is_unheard))
         return max(self._named_at + (self._patience + 3 * round_trip if is_in_reach else 0), relay.relay_at)

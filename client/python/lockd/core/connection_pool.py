@@ -272,8 +272,8 @@ class ConnectionPool:
         """Takes a link that has answered and returns True, or else keeps or closes it."""
         is_searching, leader = self.mode is Mode.SEARCHING, self.book.learn(link.hello.leader, now)
         relay_at = NEVER
+        self._choice.on_hello(link, now)
         if is_searching and link.is_relay and leader:
-            self._choice.on_hello(link, now)
             relay_at = self._choice.relay_at(link, leader, self.links.values(), self._round_trip)
         is_usable = now >= relay_at or (not link.is_relay and (is_searching or self.book.leader is not None))
         is_successor, link.is_successor = link.is_successor and not is_searching, False

@@ -14,6 +14,7 @@ final class ConnectionChoice {
   private long silentLeader; // of the link in use if that is still open, and otherwise zero
   private long namedLeader; // by the last hello of this search that named one
   private long namedAt = NEVER;
+  private boolean hasDialed; // A new dial has answered, so older links that are still silent have lost packets.
 
   ConnectionChoice(long sparePatience) {
     patience = Math.min(sparePatience, Timers.RELAY_WAIT_MAX);
@@ -22,19 +23,22 @@ final class ConnectionChoice {
   void onSearch(long silentLeader) {
     this.silentLeader = silentLeader;
     namedLeader = 0;
+    hasDialed = false;
   }
 
-  /** Records a hello that arrives during a search, and names another node as the leader. */
   void onHello(Link link, long now) {
-    if (link.hello.leaderId() != namedLeader) namedAt = now;
+    hasDialed |= !link.isReused;
+    if (link.hello.leaderId() == 0 || link.hello.leaderId() == namedLeader) return;
     namedLeader = link.hello.leaderId();
+    namedAt = now;
   }
 
   /** Returns from when the search may take this relay, or NEVER. */
   long relayAt(Link relay, Address leader, List<Link> links, long roundTrip) {
     if (!relay.hello.offers(Frame.FEATURE_RELAY)) return NEVER;
     if (!relay.hello.offers(Frame.FEATURE_POLL)) return -NEVER; // The connection cannot be kept for later.
-    boolean isInReach = namedLeader == silentLeader || links.stream().filter(link -> link.state != Link.State.DIALING)
+    boolean isInReach = (namedLeader == silentLeader && !hasDialed) || links.stream()
+        .filter(link -> link.state != Link.State.DIALING && !(hasDialed && link.isUnheard))
         .anyMatch(link -> link.node == namedLeader || (link.address == leader && leader != relay.address));
     return Math.max(namedAt + (isInReach ? patience + 3 * roundTrip : 0), relay.relayAt);
   }

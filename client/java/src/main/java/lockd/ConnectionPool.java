@@ -347,10 +347,8 @@ final class ConnectionPool {
   private boolean evaluate(Link link, boolean mayTake, long now) {
     Address leader = book.learn(link.hello.leader(), now);
     long relayAt = NEVER;
-    if (isSearching() && !link.hello.isLeader() && leader != null) {
-      choice.onHello(link, now);
-      relayAt = choice.relayAt(link, leader, links, roundTrip);
-    }
+    choice.onHello(link, now);
+    if (isSearching() && !link.hello.isLeader() && leader != null) relayAt = choice.relayAt(link, leader, links, roundTrip);
     boolean isUsable = now >= relayAt || (link.hello.isLeader() && (isSearching() || book.leader != null));
     boolean isSuccessor = link.isSuccessor && !isSearching();
     link.isSuccessor = false;
