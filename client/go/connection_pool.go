@@ -118,6 +118,7 @@ func (p *connectionPool) search(hint *pb.LeaderHint, now time.Duration) {
 	p.dueAt = now
 	leader := p.book.learn(hint, now)
 	if p.isSearching() {
+		p.choice.silentLeader = 0
 		if leader != nil {
 			p.searchPlan.onLeaderNamed(leader, hint.NodeId, p.roundTrip, now)
 		}
@@ -144,7 +145,9 @@ func (p *connectionPool) search(hint *pb.LeaderHint, now time.Duration) {
 // searchBeside begins a search while the link in use stays open, because it may still answer.
 func (p *connectionPool) searchBeside(now time.Duration) {
 	p.search(nil, now)
-	p.choice.onSearch(p.used.hello.Leader.GetNodeId())
+	if p.used.isAccepted {
+		p.choice.onSearch(p.used.hello.Leader.GetNodeId())
+	}
 }
 
 // takeBack keeps the connection of a node that has lost its leader, and returns its new link, which

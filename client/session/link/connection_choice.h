@@ -25,6 +25,7 @@ class ConnectionChoice {
     named_leader_ = NodeId();
     has_dialled_ = false;
   }
+  void OnSilentLost() { silent_leader_ = NodeId(); }
   void OnHello(LocalTime now, const NodeHello& hello);
 
   // Returns from when the search may take this relay.

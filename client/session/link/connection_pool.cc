@@ -73,6 +73,7 @@ void ConnectionPool::Search(LocalTime now, const Failure& failure) {
   const Address* const hinted = book_.Learn(now, failure.hint);
   const Member leader = hinted != nullptr ? Member{hinted->node, hinted->name} : Member();
   if (is_searching()) {
+    choice_.OnSilentLost();
     search_.OnLeaderNamed(now, leader);
     wakeup_ = LocalTime();
   } else {

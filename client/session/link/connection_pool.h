@@ -41,7 +41,7 @@ class ConnectionPool {
   struct Failure {
     std::string hint{};       // the leader's address, if a node has named one
     int64_t at_least_ms = 0;  // the least pause
-    bool is_silent = false;   // The connection in use stays open, and may still answer.
+    bool is_silent = false;   // The connection in use has served, stays open, and may still answer.
   };
 
   // The references must outlive the pool.

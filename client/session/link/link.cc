@@ -260,7 +260,9 @@ void Link::Retry(LocalTime now, std::string hint, int64_t at_least_ms) {
 
 void Link::Search(LocalTime now, std::string hint, int64_t at_least_ms) {
   if (hint == server_address_) hint.clear();
-  pool_.Search(now, {.hint = std::move(hint), .at_least_ms = at_least_ms, .is_silent = is_silent_});
+  pool_.Search(now, {.hint = std::move(hint),
+                     .at_least_ms = at_least_ms,
+                     .is_silent = is_silent_ && has_epoch()});
 }
 
 void Link::OnLeaderLost(LocalTime now, std::string hint, int64_t at_least_ms) {

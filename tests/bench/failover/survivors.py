@@ -29,7 +29,7 @@ ROOT = Path(__file__).resolve().parents[3]
 HOSTS = ("10.0.0.1", "10.0.0.2", "10.0.0.3")  # as in the example for HAProxy
 BALANCER = "10.0.0.9"
 JOBS_GROUP = 4242  # lets the firewall tell the jobs from the balancer
-TTL, OUTAGE, RESTART_GAP, SETTLING = 10, 3, 10, 5  # seconds
+TTL, OUTAGE, RESTART_GAP, SETTLING = 10, 3, 10, 30  # seconds; a spare through a balancer can take several dials
 FAILURES = ("kill", "freeze", "rolling-restart", "stop-all", "drop-packets")
 Process = subprocess.Popen[bytes]
 

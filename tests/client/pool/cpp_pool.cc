@@ -40,7 +40,8 @@ class PoolAdapter {
   void Handle(LocalTime now, const std::string& command, std::istream& words) {
     if (command == "step") return Step(now);
     if (command == "search") return Search(now, words);
-    if (command == "silent") return pool_.Search(now, {.hint = relayed_to_, .is_silent = true});
+    if (command == "silent")
+      return pool_.Search(now, {.hint = relayed_to_, .is_silent = has_served_});
     if (command == "settle") return pool_.Settle(now);
     if (command == "served") return OnServed(now, words);
     if (command == "budget") return pool_.set_budget(Read<size_t>(words));

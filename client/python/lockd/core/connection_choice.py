@@ -21,6 +21,9 @@ class ConnectionChoice:
         """`silent_leader` is the leader of the link in use if that is still open, and otherwise zero."""
         self._silent_leader, self._named_leader, self._has_dialed = silent_leader, 0, False
 
+    def on_silent_lost(self) -> None:
+        self._silent_leader = 0
+
     def on_hello(self, link: Link, now: float) -> None:
         self._has_dialed |= not link.is_reused
         if link.hello.leader.node_id not in (0, self._named_leader):

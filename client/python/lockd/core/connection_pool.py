@@ -80,6 +80,7 @@ class ConnectionPool:
         book, self.due_at = self.book, now
         leader = book.learn(hint, now) if hint is not None else None
         if self.mode is Mode.SEARCHING:
+            self._choice.on_silent_lost()
             if leader:
                 self._search.on_leader_named(leader, hint.node_id, self._round_trip, now)
             return
@@ -90,7 +91,7 @@ class ConnectionPool:
             self._round_trip = self._used.round_trip
             self._search.back_off(self._used.address, now)
         self.mode = Mode.SEARCHING
-        self._choice.on_search(self._used.hello.leader.node_id if self._used and is_silent else 0)
+        self._choice.on_search(self._used.hello.leader.node_id if is_silent and self._used and self._used.is_accepted else 0)
         poll_at = self._search.begin(self._used, is_first, self._spare_patience, now)
         for link in self.links.values():
             if link.state is State.SPARE:

@@ -26,6 +26,10 @@ final class ConnectionChoice {
     hasDialed = false;
   }
 
+  void onSilentLost() {
+    silentLeader = 0;
+  }
+
   void onHello(Link link, long now) {
     hasDialed |= !link.isReused;
     if (link.hello.leaderId() == 0 || link.hello.leaderId() == namedLeader) return;

@@ -96,6 +96,7 @@ final class ConnectionPool {
     dueAt = now;
     Address leader = hint == null ? null : book.learn(hint, now);
     if (isSearching()) {
+      choice.onSilentLost();
       if (leader != null) search.onLeaderNamed(leader, hint.id(), roundTrip, now);
       return;
     }
@@ -121,7 +122,7 @@ final class ConnectionPool {
   /** Begins a search while the link in use stays open, because it may still answer. */
   void searchBeside(long now) {
     search(null, now);
-    choice.onSearch(used.hello.leaderId());
+    if (used.isAccepted) choice.onSearch(used.hello.leaderId());
   }
 
   /** Keeps the connection of a node that has lost its leader, in a link without history. Call {@link #search} next. */
