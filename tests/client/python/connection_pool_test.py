@@ -23,8 +23,9 @@ class ConnectionPoolTest(CoreTestCase):
         return hold
 
     def test_a_denial_is_believed_although_each_relay_has_to_wait(self) -> None:
-        self.hold_at_a("a,b")
+        self.hold_at_a()
         self.nodes["a"] = FROZEN
+        self.break_links()
         for host in "bc":
             self.nodes[host][wire.ATTACH] = pb.Error(code=pb.ERROR_CODE_PERMISSION_DENIED)
         self.run_for(5)

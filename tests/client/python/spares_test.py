@@ -68,6 +68,7 @@ class SparesTest(CoreTestCase):
         self.run_for(0.5)
         self.run_for(3)
         self.round_trip = 0.001
+        self.in_flight = [(self.now, order, event) for _, order, event in sorted(self.in_flight, key=lambda each: each[1])]
         self.run_for(2 * TTL)
         self.assertEqual((hold.loss, self.attached(), self.link_to("a")), ("", [], next(iter(links))))
 
