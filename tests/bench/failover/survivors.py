@@ -127,6 +127,7 @@ class BalancedLockd(Lockd):
     def __init__(self, programs: Path, stack: contextlib.ExitStack) -> None:
         super().__init__(programs, stack)
         example = (ROOT / "tools/package/examples/haproxy-tcp.cfg").read_text()
+        example = example.replace("maxconn 16000", "maxconn 8000")  # A container may allow only 20,000 open files.
         Path("haproxy.cfg").write_text(example.replace("0.0.0.0", BALANCER))
         self.spawn(["chrt", "--rr", "1", "haproxy", "-db", "-f", "haproxy.cfg"])
         stack.enter_context(firewall("output", f"meta skgid {JOBS_GROUP} tcp dport 7420 ip daddr != {BALANCER} drop"))
