@@ -11,6 +11,7 @@ from runner.proxy import Proxy
 # For one acquire and its release in one thread. Only switches in which a thread blocks are counted.
 BUDGETS = {"session": (19, 7), "mutex": (21, 7)}
 CYCLES = 100
+START_VARIATION = 10  # system calls by which the start and the timers of two runs may differ
 # Under strace, a node on the same machine can reply before the caller has begun to wait.
 ROUND_TRIP = 0.005
 # Asio wakes its loop while it holds a mutex. If the loop then runs at once, it blocks a second time, so the number of
@@ -38,12 +39,12 @@ class BlockingBudgets(unittest.TestCase):
             # A stall of the machine only adds to a count.
             one, more = (min(self.calls(api, cycles) for _ in range(3)) for cycles in (1, 1 + CYCLES))
             switches = min(float(self.run_cycles(api, CYCLES, *IN_TURN).split()[0]) for _ in range(3))
-            for what, counted, budget in (("system calls", (more - one) / CYCLES, calls_max),
+            for what, counted, budget in (("system calls", (more - one - START_VARIATION) / CYCLES, calls_max),
                                           ("context switches", switches, switches_max)):
                 print(f"{counted:10.1f} of {budget:8}  blocking {api}, {what} a cycle", flush=True)
                 with self.subTest(f"{api}, {what}"):
                     self.assertGreater(counted, 0.5, "nothing was counted")
-                    self.assertLessEqual(round(counted), budget)  # The start and the timers of a run vary by a few calls.
+                    self.assertLessEqual(counted, budget)
 
 
 if __name__ == "__main__":
