@@ -81,6 +81,12 @@ class TrunksTest(http_api.ApiTest):
     def expect_metric(self, node, name, value):
         self.expect_soon(lambda: (name, self.cluster.metric(node, name)), (name, value))
 
+    def handshakes(self, node):
+        """A node samples this counter from time to time, together with its CPU time, so this waits for the next sample."""
+        before = self.cluster.metric(node, "process_cpu_seconds_total")
+        self.assertTrue(eventually(lambda: self.cluster.metric(node, "process_cpu_seconds_total") > before))
+        return self.cluster.metric(node, "tls_handshakes_total")
+
     def connect(self, node, who=None):
         return Client(self, self.cluster.endpoints[node], who and self.cluster.tls(who))
 
@@ -100,8 +106,8 @@ class TrunksTest(http_api.ApiTest):
         read = self.caller(cluster, first, "billing-2").encode("GET", "/v1/locks/billing/a")
         clients = {node: [self.connect(node, "billing-1") for _ in range(each)] for node in (second, third)}
         callers = {node: [self.caller(cluster, node, "billing-2").connect() for _ in range(each)] for node in (second, third)}
-        self.expect_metric(first, "client_connections", 1)  # The metrics have caught up, and lockctl has left.
-        handshakes = {first: cluster.metric(first, "tls_handshakes_total")}
+        self.expect_metric(first, "client_connections", 1)  # lockctl has left.
+        handshakes = {first: self.handshakes(first)}
         sockets = [self.sockets(node) for node in range(3)]
 
         def expect_service(leader):
@@ -110,7 +116,7 @@ class TrunksTest(http_api.ApiTest):
             for caller in itertools.chain(*callers.values()):
                 self.expect_soon(lambda: caller.send(read).response().status, 200)
             self.expect_metric(leader, "trunk_channels_in", 2 * each * len(clients.keys() - {leader}))
-            self.assertEqual(cluster.metric(leader, "tls_handshakes_total"), handshakes[leader])
+            self.assertEqual(self.handshakes(leader), handshakes[leader])
             self.assertTrue(eventually(lambda: self.sockets(leader) <= sockets[leader]))
 
         for number, client in enumerate(itertools.chain(*clients.values())):
@@ -118,7 +124,7 @@ class TrunksTest(http_api.ApiTest):
         expect_service(first)
         for node in clients:
             self.expect_metric(node, "trunk_channels_out", 2 * each)
-            handshakes[node] = cluster.metric(node, "tls_handshakes_total")
+            handshakes[node] = self.handshakes(node)
         for leader in second, first:
             operator.send(TRANSFER, pb.TransferLeadershipRequest(to_node_id=leader + 1))
             self.expect_metric(leader, "is_leader", 1)
@@ -127,7 +133,7 @@ class TrunksTest(http_api.ApiTest):
         cluster.kill(first)
         self.assertTrue(eventually(lambda: cluster.metric(second, "is_leader") + cluster.metric(third, "is_leader") == 1))
         expect_service(second if cluster.metric(second, "is_leader") else third)
-        self.assertEqual([cluster.metric(node, "tls_handshakes_total") for node in clients], [handshakes[node] for node in clients])
+        self.assertEqual([self.handshakes(node) for node in clients], [handshakes[node] for node in clients])
 
     def test_each_channel_has_the_address_and_principal_of_its_client(self):
         leader, follower, _ = self.start(http_api.SecureCluster)
