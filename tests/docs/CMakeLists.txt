@@ -1,4 +1,5 @@
 lockd_python_test(client_constants hygiene)
+lockd_python_test(deploy_queue e2e-extra)
 lockd_python_test(fencing e2e-extra NEEDS strace USES example_fenced_file)
 lockd_python_test(load_plans e2e-extra USES lockbench)
 lockd_python_test(losses e2e-extra)
