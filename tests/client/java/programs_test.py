@@ -95,7 +95,7 @@ class Programs(ProgramTest):
         self.assertRegex(self.run_program(*java, "Invoices", cwd=folder, env=environment), r"^locked with token \d{15,}\n$")
         outputs = self.run_program(*java, "Examples", cwd=folder, env=environment).split("----\n")[:-1]
         self.assertEqual(["wrote with token" in output for output in outputs], [True] * len(fragments))
-        self.assertIn("the leader is 10.0.0.1:5432", "".join(outputs))
+        self.assertIn("the leader is 10.0.0.1:8080", "".join(outputs))
 
     def test_the_benchmark_reports_a_rate(self):
         cluster = nodes.Cluster(self, 1)

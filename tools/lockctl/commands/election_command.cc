@@ -10,12 +10,12 @@ namespace {
 constexpr char kElectAbout[] =
     "Runs a command while this process leads an election. All processes that use the same NAME are "
     "candidates, and one of them leads at a time.\n\n"
-    "  lockctl elect db/primary --value 10.0.0.1:5432 -- ./primary.sh\n"
-    "  lockctl elect db/primary --again -- ./primary.sh   run again after a loss\n"
-    "  lockctl observe db/primary                         show the leader\n\n"
+    "  lockctl elect reports/scheduler --value 10.0.0.1:8080 -- ./run.sh\n"
+    "  lockctl elect reports/scheduler --again -- ./run.sh  run again after a loss\n"
+    "  lockctl observe reports/scheduler                    show the leader\n\n"
     "The command starts and stops as it does under `lockctl lock`, and gets the same environment "
     "variables. When the command exits, lockctl exits too, and the next candidate becomes the "
-    "leader.";
+    "leader. The winner can have old data, because an election knows nothing about replication.";
 
 }  // namespace
 
