@@ -296,6 +296,24 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: a lock below {{ $labels.prefix }} has been held for {{ $value | humanizeDuration }}"
           runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-lock-is-stuck
+      # For each of your --metric-prefixes that ends in "shards/". The rule estimates the number of shards as the 0.9
+      # quantile of the last day, and at least 1. It therefore fires for most of a day after you reduce that number, and
+      # misses shards that never had an owner. To use the exact number, name your prefix in the first selector, as in
+      # prefix="orders/shards/", and replace clamp_min(...) by the number. Only the leader counts, as above.
+      - alert: LockdShardsUnowned
+        expr: |
+          max by (job, namespace, cluster, prefix) (
+            lockd_prefix_held_locks{prefix=~".*shards/"} and on (job, namespace, cluster, instance) lockd_is_leader == 1
+          ) < clamp_min(
+            quantile_over_time(0.9, max by (job, namespace, cluster, prefix) (
+              lockd_prefix_held_locks{prefix=~".*shards/"} and on (job, namespace, cluster, instance) lockd_is_leader == 1
+            )[1d:1m]), 1
+          )
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: shards below {{ $labels.prefix }} have no owner; {{ $value }} are held"
+          runbook_url: file:///usr/share/doc/lockd/docs/operations/monitoring.md#shards-and-queues
       # A sample for daily jobs: adapt the limit to each of your --metric-jobs. If a job has never succeeded, or its last
       # marker has expired, the metric is 0 and the alert fires too.
       - alert: LockdJobMissing

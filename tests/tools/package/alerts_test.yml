@@ -877,3 +877,78 @@ tests:
               summary: "lockd: a lock below jobs/ has been held for 1h 1m 0s"
               runbook_url: file:///usr/share/doc/lockd/docs/operations/troubleshooting.md#a-lock-is-stuck
       - {eval_time: 2m, alertname: LockdLongHold, exp_alerts: []}
+
+  - name: fewer shards than usual are held, although a follower still has the old number
+    interval: 1m
+    input_series:
+      - {series: 'lockd_is_leader{job="lockd", instance="a"}', values: 1x60}
+      - {series: 'lockd_is_leader{job="lockd", instance="b"}', values: 0x60}
+      - {series: 'lockd_prefix_held_locks{job="lockd", instance="a", prefix="orders/shards/"}', values: 64x19 63x29 64x10}
+      - {series: 'lockd_prefix_held_locks{job="lockd", instance="b", prefix="orders/shards/"}', values: 64x60}
+      - {series: 'lockd_prefix_held_locks{job="lockd", instance="a", prefix="jobs/"}', values: 9x19 0x40}
+      - {series: 'lockd_prefix_held_locks{job="lockd", instance="a", prefix=""}', values: 9x19 0x40}
+    alert_rule_test:
+      - {eval_time: 21m, alertname: LockdShardsUnowned, exp_alerts: []}
+      - eval_time: 22m
+        alertname: LockdShardsUnowned
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, prefix: orders/shards/}
+            exp_annotations:
+              summary: "lockd: shards below orders/shards/ have no owner; 63 are held"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/monitoring.md#shards-and-queues
+      - eval_time: 49m
+        alertname: LockdShardsUnowned
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, prefix: orders/shards/}
+            exp_annotations:
+              summary: "lockd: shards below orders/shards/ have no owner; 63 are held"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/monitoring.md#shards-and-queues
+      - {eval_time: 50m, alertname: LockdShardsUnowned, exp_alerts: []}
+
+  - name: no shard has ever been held
+    interval: 1m
+    input_series:
+      - {series: 'lockd_is_leader{job="lockd", instance="a"}', values: 1x5}
+      - {series: 'lockd_prefix_held_locks{job="lockd", instance="a", prefix="orders/shards/"}', values: 0x3 64x1}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: LockdShardsUnowned, exp_alerts: []}
+      - eval_time: 2m
+        alertname: LockdShardsUnowned
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, prefix: orders/shards/}
+            exp_annotations:
+              summary: "lockd: shards below orders/shards/ have no owner; 0 are held"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/monitoring.md#shards-and-queues
+      - {eval_time: 4m, alertname: LockdShardsUnowned, exp_alerts: []}
+
+  - name: a hand-over of shards, a sample that is too high, and a lagging or restarted follower raise no alert
+    interval: 1m
+    input_series:
+      - {series: 'lockd_is_leader{job="lockd", instance="a"}', values: 1x40}
+      - {series: 'lockd_is_leader{job="lockd", instance="b"}', values: 0x40}
+      - {series: 'lockd_is_leader{job="lockd", instance="c"}', values: 0x40}
+      - {series: 'lockd_prefix_held_locks{job="lockd", instance="a", prefix="orders/shards/"}', values: 64x19 66 64x4 48 61 64x12}
+      - {series: 'lockd_prefix_held_locks{job="lockd", instance="b", prefix="orders/shards/"}', values: 64x9 40x30}
+      - {series: 'lockd_prefix_held_locks{job="lockd", instance="c", prefix="orders/shards/"}', values: 64x9 stale _x4 0x24}
+    alert_rule_test:
+      - {eval_time: 24m, alertname: LockdShardsUnowned, exp_alerts: []}
+      - {eval_time: 27m, alertname: LockdShardsUnowned, exp_alerts: []}
+      - {eval_time: 28m, alertname: LockdShardsUnowned, exp_alerts: []}
+      - {eval_time: 40m, alertname: LockdShardsUnowned, exp_alerts: []}
+
+  - name: the usual number of shards survives a change to a leader without history
+    interval: 1m
+    input_series:
+      - {series: 'lockd_is_leader{job="lockd", instance="a"}', values: 1x19 stale}
+      - {series: 'lockd_is_leader{job="lockd", instance="b"}', values: _x20 1x10}
+      - {series: 'lockd_prefix_held_locks{job="lockd", instance="a", prefix="orders/shards/"}', values: 64x19 stale}
+      - {series: 'lockd_prefix_held_locks{job="lockd", instance="b", prefix="orders/shards/"}', values: _x20 48x10}
+    alert_rule_test:
+      - {eval_time: 21m, alertname: LockdShardsUnowned, exp_alerts: []}
+      - eval_time: 23m
+        alertname: LockdShardsUnowned
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockd, prefix: orders/shards/}
+            exp_annotations:
+              summary: "lockd: shards below orders/shards/ have no owner; 48 are held"
+              runbook_url: file:///usr/share/doc/lockd/docs/operations/monitoring.md#shards-and-queues
