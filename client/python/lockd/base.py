@@ -84,6 +84,18 @@ class BaseWatch:
         self._cursor = cursor
         self._is_closed = False
 
+    @property
+    def has_state(self) -> bool:
+        """True if the events returned so far include a whole state, at the start or after the latest "restart" event.
+
+        While it is False, `next` returns a "state" event without waiting, unless the watch is closed. If no lock is held,
+        it is True at once. An AsyncWatch raises RuntimeError until it has started, so read this inside `async with`.
+        """
+        if not self._cursor.is_started:  # False would send the caller into a `next` that blocks if no lock is held.
+            raise RuntimeError("the watch has not read its state yet; use has_state inside `async with client.watch(...)`")
+        events = self._cursor.events  # The cursor appends a whole state at once.
+        return not events or events[0].kind != "state"
+
     def close(self) -> None:
         """Ends the iteration within a second. Any thread may call it."""
         self._is_closed = True

@@ -169,7 +169,7 @@ class Client(BaseClient):
     def watch(self, name: Name | None = None, *, prefix: Name | None = None) -> "Watch":
         """Returns an iterator over the events of one lock, or of all locks with a prefix.
 
-        The first events have the kind "state", and describe the current holds.
+        The first events have the kind "state", and describe the current holds. `has_state` shows when they are complete.
         """
         cursor = self._watch_cursor(name, prefix)
         self._read(cursor.start())

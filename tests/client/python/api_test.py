@@ -108,6 +108,17 @@ class FeaturesTest(WithClients):
             watch.close()
             self.assertEqual(list(watch), [])
 
+    def test_watch_has_its_state_after_the_last_state_event(self) -> None:
+        with self.rival.watch(prefix="whole/") as empty, self.rival.watch("whole/a") as free:
+            self.assertEqual((empty.has_state, free.has_state), (True, True))
+            with self.client.lock("whole/a"), self.client.lock("whole/b"):
+                watch = self.enterContext(self.rival.watch(prefix="whole/"))
+            self.assertEqual([(next(empty).kind, empty.has_state) for _ in range(2)], [("granted", True)] * 2)
+        self.assertFalse(watch.has_state)
+        self.assertEqual([(next(watch).kind, watch.has_state) for _ in range(3)],
+                         [("state", False), ("state", True), ("released", True)])
+        self.assertRaises(AttributeError, setattr, watch, "has_state", False)
+
     def test_watch_starts_with_more_holds_than_one_reply_can_list(self) -> None:
         with contextlib.ExitStack() as stack:
             locks = [stack.enter_context(self.client.lock("many/a", of=30, value=b"v" * 4096)) for _ in range(30)]

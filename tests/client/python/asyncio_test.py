@@ -429,6 +429,15 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
             event = await anext(watch)
             self.assertEqual((event.kind, event.name, event.value), ("value", "w/1", b"new"))
 
+    async def test_watch_has_its_state_after_the_last_state_event(self) -> None:
+        empty = self.rival.watch(prefix="whole/")
+        self.assertRaisesRegex(RuntimeError, "async with", getattr, empty, "has_state")
+        async with empty:
+            self.assertTrue(empty.has_state)
+        async with self.client.lock("whole/a"), self.client.lock("whole/b"), self.rival.watch(prefix="whole/") as watch:
+            self.assertFalse(watch.has_state)
+            self.assertEqual([((await anext(watch)).kind, watch.has_state) for _ in range(2)], [("state", False), ("state", True)])
+
     async def test_election(self) -> None:
         terms: list[int] = []
 

@@ -1,12 +1,16 @@
 """Tests for a client whose addresses lead to more than one cluster."""
+import asyncio
+import contextlib
 import json
+import shutil
 import unittest
+from collections.abc import Callable
 from unittest import mock
 
 import lockd
 from fake_node import SILENT, FakeNode, hello
 from lockd.core.wire import HELLO
-from nodes import TIMEOUT, Cluster, eventually, free_address
+from nodes import TIMEOUT, Cluster, capture_log, eventually, free_address
 
 
 class TwoClustersTest(unittest.TestCase):
@@ -24,6 +28,59 @@ class TwoClustersTest(unittest.TestCase):
             with client.lock("a", wait=0):
                 self.assertEqual([next(watch).kind for _ in range(2)], ["restart", "state"])
         self.assertIn("following a new cluster", str(logs.output))
+
+    def test_watches_report_the_state_of_a_restored_cluster(self) -> None:
+        self.check_watches(lambda cluster: cluster.restore(0, "backup"))
+
+    def test_watches_report_the_state_of_a_replaced_cluster(self) -> None:
+        def replace(cluster: Cluster) -> None:
+            cluster.stop(0)
+            shutil.rmtree(cluster.folder / "0")
+            cluster.start(0)
+            cluster.leader()
+
+        self.check_watches(replace)
+
+    def check_watches(self, change: Callable[[Cluster], object]) -> None:
+        """Checks threaded and asyncio watches whose clients do nothing else."""
+        self.enterContext(mock.patch("lockd.core.cluster_probe._FOLLOW_AFTER", 1))
+        capture_log(self)
+        cluster = Cluster(self, 1, "--segment-bytes=1MiB")
+        cluster.ask("snapshot", "save", "backup")
+        run = self.enterContext(asyncio.Runner()).run
+        client, async_client = self.enterContext(lockd.Client(cluster.endpoints)), lockd.AsyncClient(cluster.endpoints)
+        self.addCleanup(lambda: run(async_client.close()))
+
+        def hold(name: str) -> None:
+            cluster.ask("acquire", name, "--ttl=1h", f"--lease-file={name.replace('/', '-')}")
+
+        def take(watch: lockd.Watch | lockd.AsyncWatch) -> tuple[str, str, bool]:
+            events = []
+
+            def has_event() -> bool:
+                with contextlib.suppress(lockd.Unavailable):  # until the client follows the new cluster
+                    if event := watch.next(1) if isinstance(watch, lockd.Watch) else run(watch.next(1)):
+                        events.append(event)
+                return bool(events)
+
+            self.assertTrue(eventually(has_event))
+            return events[0].kind, events[0].name, watch.has_state
+
+        hold("full/old")
+        hold("emptied/old")
+        watches: dict[str, list[lockd.Watch | lockd.AsyncWatch]] = {
+            prefix: [client.watch(prefix=prefix), async_client.watch(prefix=prefix)] for prefix in ("full/", "emptied/")}
+        for prefix, both in watches.items():
+            self.assertEqual([take(watch) for watch in both], [("state", f"{prefix}old", True)] * 2)
+        change(cluster)
+        hold("full/a")
+        hold("full/b")
+        for watch in watches["full/"]:
+            self.assertEqual([take(watch) for _ in range(3)],
+                             [("restart", "", False), ("state", "full/a", False), ("state", "full/b", True)])
+        self.assertEqual([take(watch) for watch in watches["emptied/"]], [("restart", "", True)] * 2)
+        hold("emptied/new")
+        self.assertEqual([take(watch) for watch in watches["emptied/"]], [("granted", "emptied/new", True)] * 2)
 
     def test_refuses_endpoints_of_two_clusters(self) -> None:
         self.enterContext(mock.patch("lockd.core.timers.STRAGGLER_TIMEOUT", TIMEOUT))  # for a loaded machine
