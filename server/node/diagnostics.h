@@ -48,6 +48,8 @@ struct PrefixMetrics {
   DurationHistogram waits;
   DurationHistogram holds;
   uint64_t oldest_hold_ms = 0;
+  uint64_t held_locks = 0;  // without the delayed ones
+  uint64_t waiters = 0;
 };
 
 struct LongHold {

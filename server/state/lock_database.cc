@@ -71,7 +71,7 @@ HoldView ViewOf(const Tables& tables, const HoldRecord& hold) {
   return view;
 }
 
-// Returns a view of the hold's lock with only this hold, and without its value.
+// Returns a view of the hold's lock with only this hold.
 LockView LockViewOf(const Tables& tables, const HoldRecord& hold) {
   const LockSlot lock = hold.lock;
   const LockRecord& record = tables.locks[lock];
@@ -79,6 +79,7 @@ LockView LockViewOf(const Tables& tables, const HoldRecord& hold) {
   view.name = std::string(record.name.view());
   view.held = true;
   static_cast<HoldView&>(view) = ViewOf(tables, hold);
+  view.value = hold.spec.more->value;
   view.holds = tables.locks.HoldsOf(lock);
   view.waiters = record.waiter_count;
   view.previous = tables.LastEndOf(view.name).end;
@@ -89,7 +90,6 @@ LockView HeldLockView(const Tables& tables, LockSlot lock, size_t holds_max) {
   const HoldRecord& first = tables.locks.hold(tables.locks[lock].first_hold);
   LockView view = LockViewOf(tables, first);
   view.is_delayed = IsDelayed(tables, lock, /*scan_budget=*/nullptr);
-  view.value = first.spec.more->value;
   for (HoldSlot id = first.next; id != kNoRecord && view.others.size() + 1 < holds_max;
        id = tables.locks.hold(id).next) {
     view.others.push_back(ViewOf(tables, tables.locks.hold(id)));
@@ -368,7 +368,6 @@ uint64_t LockDatabase::ListHolds(absl::string_view prefix, bool is_whole_name, u
     const bool matches = is_whole_name ? name == prefix : absl::StartsWith(name, prefix);
     if (!matches || !rights.Allow(Verb::kRead, name)) continue;
     holds->push_back(LockViewOf(tables_, slab[hold]));
-    holds->back().value = slab[hold].spec.more->value;
     ++count;
   }
   return cursor < slab.end_index() ? cursor : 0;

@@ -89,8 +89,8 @@ class LockDatabase {
   [[nodiscard]] ClusterTime time() const { return tables_.time; }
   [[nodiscard]] WallTime wall_time() const { return tables_.wall_time; }
   [[nodiscard]] LockView GetLock(absl::string_view name, size_t holds_max = kHoldsShownMax) const;
-  // A page of the locks with this prefix that have holds or waiters, each with its oldest hold,
-  // without values: at most `count_max`, from `cursor` (0: the start).
+  // A page of the locks with this prefix that have holds or waiters, each with its oldest hold:
+  // at most `count_max`, from `cursor` (0: the start).
   // Returns the next cursor, 0 at the end. Order is unspecified; a lock held during the whole
   // listing is seen exactly once. One call looks at a bounded number of records, so a page may be
   // empty and not the last. With `rights`, what they do not allow to read is passed over like any
@@ -99,7 +99,7 @@ class LockDatabase {
   uint64_t ListLocks(absl::string_view prefix, uint64_t cursor, size_t count_max,
                      std::vector<LockView>* locks, const Rights* rights = nullptr,
                      size_t* scan_budget = nullptr) const;
-  // Like ListLocks, but returns one view for each hold, with its value. The holds of a lock are
+  // Like ListLocks, but returns one view for each hold. The holds of a lock are
   // neither adjacent nor ordered. If `is_whole_name`, `prefix` is the name of one lock.
   uint64_t ListHolds(absl::string_view prefix, bool is_whole_name, uint64_t cursor,
                      size_t count_max, std::vector<LockView>* holds, const Rights& rights,

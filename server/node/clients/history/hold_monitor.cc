@@ -99,6 +99,7 @@ size_t HoldMonitor::Scan(LocalTime now, const state::Tables& tables) {
     if (!locks.hold_slab().Contains(slot)) continue;
     const state::HoldRecord& hold = locks.hold(slot);
     const absl::string_view name = locks[hold.lock].name.view();
+    if (locks[hold.lock].first_hold == slot) CountLock(tables, locks[hold.lock]);
     if (hold.is_closed()) work += ExamineDelayed(name, hold, tables);
     if (hold.is_closed() || tables.IsRestored(hold)) {
       ++next_delayed_locks_;
@@ -108,7 +109,11 @@ size_t HoldMonitor::Scan(LocalTime now, const state::Tables& tables) {
   }
   next_step_at_ = AddMs(now, next_slot_ < end ? kStepPauseMs : kPassPauseMs);
   if (next_slot_ < end) return work;
-  for (Group& group : groups_) group.oldest.swap(group.candidates);
+  for (Group& group : groups_) {
+    group.oldest.swap(group.candidates);
+    group.metrics.held_locks = group.next_held_locks;
+    group.metrics.waiters = group.next_waiters;
+  }
   if (jobs_ != nullptr) work += jobs_->jobs().size();  // for freeing them
   jobs_ = std::move(next_jobs_);
   delayed_locks_ = next_delayed_locks_;
@@ -120,6 +125,7 @@ size_t HoldMonitor::StartPass(const state::Tables& tables) {
   next_delayed_locks_ = 0;
   for (Group& group : groups_) {
     for (std::vector<Kept>& kept : group.candidates) kept.clear();
+    group.next_held_locks = group.next_waiters = 0;
   }
   next_jobs_ = std::make_unique<JobTable>(kJobsKept);
   size_t work = 0;
@@ -128,6 +134,17 @@ size_t HoldMonitor::StartPass(const state::Tables& tables) {
     work += WorkOfJob(name);
   }
   return work;
+}
+
+// Of several holds, the oldest may be delayed, and the newest only reserved.
+void HoldMonitor::CountLock(const state::Tables& tables, const state::LockRecord& lock) {
+  const auto is_in_use = [&tables](const state::HoldRecord& hold) {
+    return hold.state() == state::HoldState::kHeld && !tables.IsRestored(hold);
+  };
+  const state::HoldRecord& oldest = tables.locks.hold(lock.first_hold);
+  Group& group = groups_[GroupOf(lock.name.view())];
+  if (is_in_use(oldest) || is_in_use(tables.locks.hold(oldest.previous))) ++group.next_held_locks;
+  group.next_waiters += lock.waiter_count;
 }
 
 size_t HoldMonitor::ExamineHeld(absl::string_view name, const state::HoldRecord& hold,

@@ -1,5 +1,5 @@
-// HoldMonitor: measures waits and holds, and finds the oldest holds, for each configured prefix.
-// It also collects the markers of scheduled jobs.
+// HoldMonitor: measures waits and holds, counts locks and waiters, and finds the oldest holds, for
+// each configured prefix. It also collects the markers of scheduled jobs.
 //
 // A name belongs to the longest prefix that it starts with. The empty prefix always exists.
 //
@@ -70,14 +70,17 @@ class HoldMonitor {
   using KeptByKind = std::array<std::vector<Kept>, kKinds>;
   struct Group {
     PrefixMetrics metrics;
-    size_t parent = 0;      // the group of the longest prefix of this prefix
-    KeptByKind oldest;      // from the last complete pass, oldest first
-    KeptByKind candidates;  // the same from the current pass
+    size_t parent = 0;             // the group of the longest prefix of this prefix
+    KeptByKind oldest;             // from the last complete pass, oldest first
+    KeptByKind candidates;         // the same from the current pass
+    uint64_t next_held_locks = 0;  // in the current pass
+    uint64_t next_waiters = 0;
   };
 
   [[nodiscard]] size_t GroupOf(absl::string_view name) const;
   // Returns its work.
   size_t StartPass(const state::Tables& tables);
+  void CountLock(const state::Tables& tables, const state::LockRecord& lock);
   // These return their work beyond that for an ordinary hold.
   size_t ExamineHeld(absl::string_view name, const state::HoldRecord& hold, state::HoldSlot slot);
   size_t ExamineDelayed(absl::string_view name, const state::HoldRecord& hold,

@@ -61,7 +61,7 @@ void FillCycle(const std::vector<state::CycleStep>& cycle,
 // -- views --
 // With the oldest ones of its holds, as many as fit into `holds_bytes_max`.
 void FillLock(const state::LockView& view, size_t holds_bytes_max, pb::LockRecord* record);
-// As lists show it: with the oldest hold alone, and without its value.
+// With the oldest hold alone, and without its value.
 void FillListedLock(const state::LockView& view, pb::LockRecord* record);
 void FillWaiter(const state::WaiterView& view, pb::WaiterRecord* record);
 void FillSession(const state::SessionView& view, pb::SessionRecord* record);

@@ -24,8 +24,8 @@
 namespace lockd::node {
 namespace {
 
-// A lock's record is its name, an owner id and some numbers; and in lists one record of a hold,
-// without its value.
+// A lock's record is its name, an owner id and some numbers; and in lists one record of a hold.
+// These sizes are without its value.
 constexpr size_t kLockBytesMax = kLockNameBytesMax + kOwnerIdBytesMax + 128;
 constexpr size_t kHoldBytesMax = kOwnerIdBytesMax + 128;
 constexpr size_t kRecordBytesMax = kLockBytesMax + kHoldBytesMax;
@@ -34,6 +34,7 @@ constexpr size_t kJobBytesMax = kOwnerIdBytesMax + 32;  // LockRecord.job
 constexpr size_t kPiece = 16;
 constexpr size_t kPageBytes =
     kClientFrameBytesMax - kPiece * (kRecordBytesMax + kJobBytesMax) - 1024;
+constexpr size_t kPieceWithValues = 5;
 constexpr size_t kPageCountDefault = 100;
 constexpr size_t kPageCountMax = 1'000;
 // If few records match, a page ends at one of these limits. It is then short or even empty, and the
@@ -51,6 +52,8 @@ constexpr uint64_t kQueueingInstructions = 1'500;
 constexpr uint64_t kReplyInstructions = 6'000;
 constexpr uint64_t kReplyByteInstructions = 40;
 static_assert(kPiece * (kRecordBytesMax + kJobBytesMax) + 1024 < kClientFrameBytesMax);
+static_assert(kPieceWithValues * (kRecordBytesMax + kValueBytesMax + kJobBytesMax) <=
+              kPiece * (kRecordBytesMax + kJobBytesMax));
 static_assert(ContendedSearch::kCountMax * kRecordBytesMax + 1024 < kClientFrameBytesMax);
 
 // A page of holds grows by one record at a time, because each has a value.
@@ -435,21 +438,25 @@ void Reads::AnswerListLocks(const RequestRef& request, const pb::ListLocksReques
   const size_t work_per_lock = WorkPerLock(rights, query);
   size_t scan_budget = kScannedPerPageMax / work_per_lock;
   size_t job_work = 0;
+  size_t bytes = 0;
   do {
     std::vector<state::LockView> piece;
-    cursor =
-        context_.database->ListLocks(query.prefix(), cursor, std::min(kPiece, count_max - count),
-                                     &piece, work_per_lock == 1 ? nullptr : &rights, &scan_budget);
+    cursor = context_.database->ListLocks(query.prefix(), cursor,
+                                          std::min(kPieceWithValues, count_max - count), &piece,
+                                          work_per_lock == 1 ? nullptr : &rights, &scan_budget);
     for (const state::LockView& view : piece) {
       pb::LockRecord* const record = reply.add_locks();
       FillListedLock(view, record);
-      if (!view.is_delayed) continue;
-      job_work += AddJob(context_.database->tables(), rights, record) +
-                  kListWorkPerPolicySearch * rights.searches_per_check();
+      if (!view.value.empty()) record->mutable_holds(0)->set_value(view.value);
+      if (view.is_delayed) {
+        job_work += AddJob(context_.database->tables(), rights, record) +
+                    kListWorkPerPolicySearch * rights.searches_per_check();
+      }
+      bytes += kRecordHeaderBytes + record->ByteSizeLong();
     }
     count += piece.size();
   } while (cursor != 0 && count < count_max && scan_budget > 0 && job_work < kScannedPerPageMax &&
-           reply.ByteSizeLong() < kPageBytes);
+           bytes < kPageBytes);
   list_work_ += job_work;
   list_work_ += kScannedPerPageMax - scan_budget * work_per_lock + count * kListWorkPerRecordBuilt;
   reply.set_is_filtered(!rights.Allow(Verb::kRead, query.prefix()));

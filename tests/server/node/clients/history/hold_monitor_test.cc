@@ -126,6 +126,21 @@ TEST_F(MonitoredHolds, DelayedAndReservedNamesAreNotHeld) {
   d_.TickAt(500);
   EXPECT_EQ(Step(), 3U);  // Parsing the delayed name counts as one more hold.
   EXPECT_EQ(Of(kJobs).oldest_hold_ms, 0U);
+  EXPECT_EQ(Of(kJobs).held_locks, 0U);
+  EXPECT_EQ(Of(kJobs).waiters, 1U);
+}
+
+TEST_F(MonitoredHolds, EachLockCountsOnceWithItsWaiters) {
+  d_.Lock(a_, "other");
+  d_.Lock(a_, "jobs/a");
+  d_.Ask(a_, {{"jobs/b", LockMode::kShared}});
+  d_.Ask(b_, {{"jobs/b", LockMode::kShared}});
+  for (const char* name : {"jobs/a", "jobs/b", "jobs/b"}) d_.Queue(b_, name);
+  Step();
+  EXPECT_EQ(Of(kJobs).held_locks, 2U);
+  EXPECT_EQ(Of(kJobs).waiters, 3U);
+  EXPECT_EQ(Of(kOthers).held_locks, 1U);
+  EXPECT_EQ(Of(kOthers).waiters, 0U);
 }
 
 TEST_F(MonitoredHolds, ManyHoldsTakeBoundedStepsAndHideNoOtherPrefix) {
