@@ -17,8 +17,8 @@ lockd_library(lockd_client
           api/process_exit.cc api/run_once.cc api/run_while_held.cc api/same_build.cc api/session.cc api/state_callback.cc
           api/client_close.cc api/timer.cc
           calls/abandon_session.cc calls/call.cc calls/cluster_id_probe.cc calls/lease_calls.cc calls/lock_wait.cc calls/lost_sessions.cc
-          calls/node_reader.cc calls/operator_calls.cc calls/principal_calls.cc calls/read_calls.cc calls/session_source.cc
-          calls/snapshot_calls.cc calls/unlock_calls.cc calls/watch_core.cc calls/watch_progress.cc
+          calls/node_line.cc calls/node_reader.cc calls/operator_calls.cc calls/principal_calls.cc calls/read_calls.cc calls/session_source.cc
+          calls/snapshot_calls.cc calls/unlock_calls.cc calls/watch_core.cc calls/watch_lines.cc calls/watch_progress.cc
           driver/held_locks.cc driver/session_core.cc driver/session_handles.cc driver/session_links.cc
           driver/session_opening.cc driver/wait_monitor.cc
           mutex/cached_lock.cc mutex/lock_deadline.cc mutex/lock_owners.cc mutex/lockable.cc mutex/locking_thread.cc

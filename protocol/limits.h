@@ -56,6 +56,10 @@ inline constexpr size_t kMarkedHoldsMax = 1'024;
 // ---- Watching
 // Longest time that one watch request waits for events.
 inline constexpr int64_t kWatchWaitMsMax = 30'000;
+// Maximum number of waiting watch requests on one connection.
+inline constexpr size_t kWatchesPerConnectionMax = 1'024;
+// Maximum number of distinct lengths among their prefixes.
+inline constexpr size_t kWatchPrefixLengthsPerConnectionMax = 16;
 // Maximum number of locks and subfolders on one page of the web UI.
 inline constexpr size_t kFolderEntriesMax = 50;
 // Maximum number of recent events in a lock's timeline.

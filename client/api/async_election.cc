@@ -30,15 +30,14 @@ namespace {
 
 namespace asio = boost::asio;
 
-asio::awaitable<internal::WaitResult> AwaitElection(Client& client, const std::string& name,
-                                                    const ElectionOptions& options) {
-  const auto start = [&](std::shared_ptr<internal::ClientShared> shared,
+asio::awaitable<internal::WaitResult> AwaitElection(
+    Client& client, const std::shared_ptr<internal::SessionSource>& source, const std::string& name,
+    const ElectionOptions& options) {
+  const auto start = [&](const std::shared_ptr<internal::ClientShared>& /*shared*/,
                          asio::cancellation_slot slot,
                          internal::Completion<internal::WaitResult> done) {
-    internal::StartWait(
-        std::make_shared<internal::SessionSource>(std::move(shared), options.session),
-        {.claims = {{name}}, .value = options.value}, internal::CampaignTerms(), slot,
-        std::move(done));
+    internal::StartWait(source, {.claims = {{name}}, .value = options.value},
+                        internal::CampaignTerms(), slot, std::move(done));
   };
   return client.Initiate<internal::WaitResult>(start, asio::use_awaitable);
 }
@@ -91,19 +90,17 @@ asio::awaitable<absl::Status> RunCampaigns(Client& client, const std::string& na
     return state.cancelled() != asio::cancellation_type::none || closed.stop_requested();
   };
   client::BootTimer pause(co_await asio::this_coro::executor);
+  const auto source = internal::SourceFor(client, options.session);
   while (!is_cancelled()) {
-    const internal::WaitResult campaign = co_await AwaitElection(client, name, options);
+    internal::WaitResult campaign = co_await AwaitElection(client, source, name, options);
     if (campaign.is_final && !closed.stop_requested()) co_return internal::FinalError(campaign);
-    const DistributedLock& lead = campaign.acquired.lock;
+    DistributedLock& lead = campaign.acquired.lock;
     std::exception_ptr error;
     if (lead.held() && !is_cancelled()) error = co_await RunTerm(task, lead);
     const bool has_resigned = lead.held();
     if ((!has_resigned || is_cancelled()) && IsCancellation(error)) error = nullptr;
-    if (campaign.session) {
-      internal::FinishHolds(campaign.session);
-      const absl::Status left = co_await campaign.session.Close(asio::use_awaitable);
-      internal::WarnIfUnconfirmed(campaign.session, left);
-    }
+    const ReleaseStatus released = co_await lead.Release(asio::use_awaitable);
+    internal::WarnIfUnconfirmed(*source->shared(), name, released);
     if (has_resigned || is_cancelled()) {
       if (error) std::rethrow_exception(error);
       break;

@@ -114,8 +114,4 @@ WaitResult WaitForLock(const std::shared_ptr<SessionSource>& source, LockRequest
   return *std::move(result);
 }
 
-std::shared_ptr<SessionSource> NewSource(BlockingClient& client, SessionOptions options) {
-  return std::make_shared<SessionSource>(Internals::SharedOf(client.async()), std::move(options));
-}
-
 }  // namespace lockd::internal

@@ -111,10 +111,6 @@ ConvertResult ConvertAndWait(BackgroundLoop& loop, const DistributedLock& lock, 
 WaitResult WaitForLock(const std::shared_ptr<SessionSource>& source, LockRequest request,
                        WaitTerms terms, const std::stop_token& stop);
 
-// Returns a source of sessions that is separate from the client's own.
-[[nodiscard]] std::shared_ptr<SessionSource> NewSource(BlockingClient& client,
-                                                       SessionOptions options);
-
 inline constexpr char kStoppedBefore[] = "a stop was requested before the call";
 
 }  // namespace lockd::internal

@@ -1,4 +1,4 @@
-// What the blocking and the asynchronous election share.
+// What the two elections, and the members of a ShardSet, share.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_API_CAMPAIGN_H_
@@ -7,6 +7,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "client/calls/lock_wait.h"
+#include "protocol/base/text.h"
 
 namespace lockd::internal {
 
@@ -15,10 +16,13 @@ inline WaitTerms CampaignTerms() {
   return {.on_setback = [](const absl::Status&) { return false; }};
 }
 
-inline void WarnIfUnconfirmed(const Session& session, const absl::Status& closed) {
-  if (!absl::IsDeadlineExceeded(closed)) return;
-  Internals::OwnerOf(session)->core()->loop().warnings->WarnUnlessQuiet(
-      absl::StrCat("cannot leave the election: ", closed.message()));
+inline void WarnIfUnconfirmed(const ClientShared& shared, const std::string& name,
+                              ReleaseStatus released) {
+  if (released != ReleaseStatus::kUnavailable) return;
+  shared.loop.warnings->WarnUnlessQuiet(
+      absl::StrCat("cannot leave ", QuoteForLog(name),
+                   ": the cluster did not confirm the release; the lock may stay held until the "
+                   "session expires"));
 }
 
 inline absl::Status LeadershipLost() {

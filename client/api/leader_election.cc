@@ -50,6 +50,7 @@ absl::Status LeaderElection::Run(std::chrono::milliseconds pause, const Step& st
   const auto loop = internal::Internals::LoopOf(client_);  // Another thread may destroy the client.
   const std::shared_ptr<internal::ClientShared> shared =
       internal::Internals::SharedOf(client_.async());
+  const auto source = internal::SourceFor(client_.async(), options_.session);
   std::stop_source end;
   const std::stop_callback when_stopped(stop, [&end] { end.request_stop(); });
   const std::stop_callback when_closed(shared->closed.get_token(),
@@ -61,20 +62,18 @@ absl::Status LeaderElection::Run(std::chrono::milliseconds pause, const Step& st
       const std::scoped_lock guard(value_mutex_);
       request.value = value_;
     }
-    internal::WaitResult campaign = internal::WaitForLock(
-        internal::NewSource(client_, options_.session), request, internal::CampaignTerms(), over);
+    internal::WaitResult campaign =
+        internal::WaitForLock(source, request, internal::CampaignTerms(), over);
     absl::Status ended = campaign.ToStatus();
-    if (campaign.session) {
-      const BlockingSession session = internal::Internals::Blocking(campaign.session);
-      // This also runs if a step throws.
-      const absl::Cleanup resign = [&session] {
-        internal::FinishHolds(session.async());
-        internal::WarnIfUnconfirmed(session.async(), session.Close());
+    if (ended.ok()) {
+      const auto term = std::make_shared<const Term>(
+          Term{internal::Internals::Blocking(campaign.session), std::move(campaign.acquired.lock)});
+      // This also runs if a step throws. Another thread may still have the term.
+      const absl::Cleanup resign = [&] {
+        internal::WarnIfUnconfirmed(
+            *shared, name_, internal::ReleaseAndWait(*loop, internal::StateOf(term->lead), {}));
       };
-      if (ended.ok()) {
-        ended = Lead(std::make_shared<const Term>(Term{session, std::move(campaign.acquired.lock)}),
-                     request.value, pause, step, over);
-      }
+      ended = Lead(term, request.value, pause, step, over);
     }
     if (ended.ok() || over.stop_requested() || shared->closed.stop_requested()) break;
     if (campaign.is_final) return internal::FinalError(campaign);

@@ -78,25 +78,16 @@ std::optional<RunOnceResult> WhoCameFirst(BlockingClient& client, const std::str
                        .message = "already running at " + running->owner_id};
 }
 
-RunOnceResult RunIn(const BlockingSession& session, BlockingClient& client, const std::string& name,
-                    milliseconds period, const Job& job, bool until_done,
-                    const std::stop_token& stop) {
-  const AcquireOptions options = until_done ? kRunUntilDone : RunAtMostOnce(period);
-  const BootClock::time_point begin = BootClock::now();
-  AcquireResult turn = session.Acquire(name, options, stop);
-  while (turn.status == AcquireStatus::kBusy) {
-    std::optional<RunOnceResult> first = WhoCameFirst(client, name, stop);
-    if (first.has_value()) return *std::move(first);
-    turn = session.Acquire(name, options, stop);
-  }
-  if (!turn.granted()) return Unavailable(turn.ToStatus());
-
-  if (!job(turn.lock)) return {.status = RunOnceStatus::kFailed, .message = "the job failed"};
+// `begin` is when the lock was requested.
+RunOnceResult RunUnder(const BlockingSession& session, const DistributedLock& lock,
+                       BootClock::time_point begin, milliseconds period, const Job& job,
+                       bool until_done) {
+  if (!job(lock)) return {.status = RunOnceStatus::kFailed, .message = "the job failed"};
   const auto taken = std::chrono::duration_cast<milliseconds>(BootClock::now() - begin);
   // After a loss, another process may already be running the job, so it is not marked as done.
   const bool is_marked = !until_done || taken >= period ||
-                         WriteMarker(session, turn.lock, name, MarkAsDone(period - taken)).ok();
-  if (!is_marked || !turn.lock.held()) {
+                         WriteMarker(session, lock, lock.name(), MarkAsDone(period - taken)).ok();
+  if (!is_marked || !lock.held()) {
     return {.status = RunOnceStatus::kCutOff,
             .message = "the lock was lost before the end of the job"};
   }
@@ -129,7 +120,7 @@ AcquireResult Probe(const BlockingSession& session, const DistributedLock& lock,
 PeriodResult RunIfDue(const BlockingSession& session, const AcquireResult& turn,
                       const internal::Period& period, const PeriodJob& job,
                       const std::function<bool()>& may_wait) {
-  if (turn.status == AcquireStatus::kBusy || turn.status == AcquireStatus::kTimedOut) {
+  if (turn.status == AcquireStatus::kBusy) {
     return {PeriodStatus::kRunsElsewhere, "the job is still running elsewhere"};
   }
   if (!turn.granted()) return PeriodNotStarted(turn.ToStatus());
@@ -174,30 +165,30 @@ PeriodResult RunOncePerPeriod(BlockingClient& client, const std::string& name,
     return !stop.stop_requested() &&
            std::chrono::ceil<milliseconds>(BootClock::now() - start) < acquire.wait;
   };
-  const internal::WaitResult turn =
-      internal::WaitForLock(internal::NewSource(client, options.session),
+  internal::WaitResult turn =
+      internal::WaitForLock(internal::SourceFor(client.async(), options.session),
                             LockRequest::For(name, acquire), {.trusts_endpoints = true}, stop);
   if (!turn.session) return PeriodNotStarted(turn.ToStatus());
   if (const std::string doubt = period->DoubtOfKey(); !doubt.empty()) {
     internal::Internals::OwnerOf(turn.session)->core()->loop().warnings->WarnUnlessQuiet(doubt);
   }
   const BlockingSession session = internal::Internals::Blocking(turn.session);
+  // A queued request also times out if the cluster has died, and the other run with it.
+  if (turn.acquired.status == AcquireStatus::kTimedOut) {
+    LockRequest again = LockRequest::For(name, acquire);
+    again.options.wait = kTry;
+    turn.acquired = session.Acquire(std::move(again), stop);
+    if (turn.acquired.status != AcquireStatus::kBusy && !turn.acquired.granted())
+      return {PeriodStatus::kUnavailable, internal::Period::kSilentCluster};
+  }
   PeriodResult result = RunIfDue(session, turn.acquired, *period, job, may_wait);
   const bool has_run = result.status == PeriodStatus::kRan ||
                        result.status == PeriodStatus::kFailed ||
                        result.status == PeriodStatus::kUnmarked;
   const DistributedLock& lock = turn.acquired.lock;
-  if (!has_run && lock.held() && lock.previous() != HoldEnd::kReleased) {
-    // The caller that runs the job must still learn of the crash.
-    internal::ReleaseAndWait(*internal::Internals::LoopOf(client), internal::StateOf(lock), {},
-                             /*is_unused=*/true);
-  }
-  internal::FinishHolds(turn.session);
-  const bool has_replied = session.Close().ok();  // Otherwise the session expires after its TTL.
-  // A queued request also times out if the cluster has died, and the other run with it.
-  if (turn.acquired.status == AcquireStatus::kTimedOut && !has_replied) {
-    return {PeriodStatus::kUnavailable, internal::Period::kSilentCluster};
-  }
+  // If the job has not run, the caller that runs it must still learn of a crash.
+  internal::ReleaseAndWait(*internal::Internals::LoopOf(client), internal::StateOf(lock), {},
+                           /*is_unused=*/!has_run && lock.previous() != HoldEnd::kReleased);
   return result;
 }
 
@@ -212,13 +203,24 @@ RunOnceResult RunOnceOrStop(BlockingClient& client, const std::string& name, mil
   if (period < milliseconds(1) || period > milliseconds(kAtLeastMsMax)) {
     return Unavailable(absl::InvalidArgumentError("period must be between 1 ms and 31 days"));
   }
-  SessionOptions of_job = internal::Inherit(
-      options.session, internal::Internals::SharedOf(client.async())->options.session);
-  const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(std::move(of_job), stop);
-  if (!session.ok()) return Unavailable(session.status());
-  RunOnceResult result = RunIn(*session, client, name, period, job, options.until_done, stop);
-  session->Close().IgnoreError();  // if this fails, the session expires after its TTL
-  return result;
+  const AcquireOptions acquire = options.until_done ? kRunUntilDone : RunAtMostOnce(period);
+  const std::shared_ptr<internal::SessionSource> source =
+      internal::SourceFor(client.async(), options.session);
+  for (;;) {
+    const BootClock::time_point begin = BootClock::now();
+    internal::WaitResult turn =
+        internal::WaitForLock(source, LockRequest::For(name, acquire), {}, stop);
+    if (turn.acquired.granted()) {
+      const BlockingSession session = internal::Internals::Blocking(turn.session);
+      RunOnceResult result =
+          RunUnder(session, turn.acquired.lock, begin, period, job, options.until_done);
+      session.Release(std::move(turn.acquired.lock));
+      return result;
+    }
+    if (turn.acquired.status != AcquireStatus::kBusy) return Unavailable(turn.ToStatus());
+    std::optional<RunOnceResult> first = WhoCameFirst(client, name, stop);
+    if (first.has_value()) return *std::move(first);
+  }
 }
 
 }  // namespace lockd

@@ -48,16 +48,11 @@ NodeReaderOptions ReaderOptionsOf(ClientShared& shared, const ReadOptions& optio
   return reader;
 }
 
-std::shared_ptr<NodeReader> MakeReader(const client::Loop& loop, NodeReaderOptions options,
-                                       const std::shared_ptr<ClusterId>& cluster_id) {
-  if (cluster_id->is_zero()) *cluster_id = *options.cluster_id;
-  options.cluster_id = cluster_id;
-  return std::make_shared<NodeReader>(loop, std::move(options));
-}
-
 NodeReader& CallContext::NewReader(NodeReaderOptions options) {
   if (is_read_) options.kept = shared_->kept;
-  reader_ = MakeReader(shared_->loop, std::move(options), cluster_id_);
+  if (cluster_id_->is_zero()) *cluster_id_ = *options.cluster_id;
+  options.cluster_id = cluster_id_;
+  reader_ = std::make_shared<NodeReader>(shared_->loop, options);
   cancellation_->Attach(reader_);
   return *reader_;
 }

@@ -109,11 +109,6 @@ void OnLoop(std::shared_ptr<ClientShared> shared, Completion<Result> done, Start
 [[nodiscard]] client::NodeReaderOptions ReaderOptionsOf(ClientShared& shared,
                                                         const ReadOptions& options,
                                                         const std::string& endpoint = {});
-// Returns a reader that shares `cluster_id` with the other readers of its call or watch. If that id
-// is still zero, it takes the value in `options`.
-[[nodiscard]] std::shared_ptr<client::NodeReader> MakeReader(
-    const client::Loop& loop, client::NodeReaderOptions options,
-    const std::shared_ptr<ClusterId>& cluster_id);
 
 // Returns false if `stamp` has a lower term or applied index than an earlier reply from the same
 // cluster. Otherwise records the stamp in `shared` and returns true. If `options.stale` is set,

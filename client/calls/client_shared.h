@@ -18,6 +18,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "client/calls/cluster_id_probe.h"
+#include "client/calls/watch_lines.h"
 #include "client/driver/session_core.h"
 #include "client/net/client_tls.h"
 #include "client/net/kept_connections.h"
@@ -83,6 +84,7 @@ struct ClientShared {
   std::vector<std::weak_ptr<SessionCore>> sessions;
   std::vector<std::weak_ptr<SessionCore>> own_sessions;  // those of a SessionSource
   std::vector<std::weak_ptr<WatchCore>> watches;
+  client::WatchLines watch_lines;
   std::shared_ptr<LostSessions> lost_sessions;  // null before the first session
   std::weak_ptr<client::ClusterIdProbe> probe;  // the last one
   // The newest state that a read of the leader has shown.

@@ -69,7 +69,7 @@ void LostSessions::Update() {
   options.timeout = kGiveBackTimeout;
   options.seed = random_.Next();
   *options.cluster_id = loop_.cluster->id();
-  reader_ = std::make_shared<client::NodeReader>(loop_, std::move(options));
+  reader_ = std::make_shared<client::NodeReader>(loop_, options);
   boost::asio::co_spawn(loop_.strand, SendAll(shared_from_this()), boost::asio::detached);
 }
 

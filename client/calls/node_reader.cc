@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <functional>
 #include <optional>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "client/session/replies.h"
-#include "client/session/request_encoder.h"
 #include "protocol/base/text.h"
 #include "protocol/client_messages.h"
 #include "protocol/error_causes.h"
@@ -25,13 +26,6 @@ constexpr absl::string_view kRateQuotaName = "quota.requests_per_s";
 
 namespace {
 
-// A reader that has attached a session receives its pushes, and a spare further hellos. The replies
-// have the same information.
-bool IsPush(Opcode opcode) {
-  return opcode == Opcode::kAcquireOutcome || opcode == Opcode::kSessionEnded ||
-         opcode == Opcode::kHoldMarked || opcode == Opcode::kNotLeader || opcode == Opcode::kHello;
-}
-
 absl::Status OlderVersion(const std::string& address) {
   return absl::UnimplementedError(absl::StrCat(
       address,
@@ -40,23 +34,22 @@ absl::Status OlderVersion(const std::string& address) {
 
 }  // namespace
 
-NodeReader::NodeReader(const Loop& loop, NodeReaderOptions options)
-    : options_(std::move(options)),
-      loop_(loop),
-      pool_(options_, options_.seed, actions_, troubles_),
-      deadline_(BootClock::now() + options_.timeout),
-      news_(loop.strand),
-      decoder_(kClientFrameBytesMax) {}
-
-NodeReader::~NodeReader() {
-  Close();
+NodeReader::NodeReader(const Loop& loop, const NodeReaderOptions& options)
+    : NodeReader(std::make_shared<NodeLine>(loop, options), options) {
+  owns_line_ = true;
 }
+
+NodeReader::NodeReader(std::shared_ptr<NodeLine> line, const ReplyTimes& times)
+    : line_(std::move(line)),
+      times_(times),
+      deadline_(BootClock::now() + times.timeout),
+      news_(line_->loop().strand) {}
 
 asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite& request,
                                                MessageLite* reply) {
   const std::shared_ptr<NodeReader> keep_alive = shared_from_this();
+  const absl::Cleanup leave = std::bind_front(&NodeLine::Leave, line_.get(), line_->Join(this));
   refusal_ = absl::OkStatus();
-  troubles_.Clear();
   timeouts_ = 0;
   is_repeated_ = false;
   retry_after_ = {};
@@ -64,131 +57,115 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
   while (!is_cancelled_ && BootClock::now() < deadline_) {
     const Attempt attempt = co_await TryOnce(opcode, request, reply);
     if (attempt == Attempt::kAnswered) {
-      pool_.OnServed();
-      if (!options_.any_node) loop_.cluster->set_first_endpoint(pool_.found_endpoint());
-      if (loop_.tls != nullptr) loop_.tls->OnAccepted(credentials_);
+      if (generation_ == line_->generation()) line_->OnServed();
       co_return absl::OkStatus();
     }
     if (attempt == Attempt::kDeniedWithNewCredentials) {
-      Close();
+      Reject();
       continue;
     }
-    if (attempt == Attempt::kFinal || options_.once || is_cancelled_ || IsMisconfigured()) break;
+    if (attempt == Attempt::kFinal || options().once || is_cancelled_ || line_->IsMisconfigured())
+      break;
     if (attempt == Attempt::kFailed) {
       is_repeated_ = true;
-      SearchAgain(hint_);
+      line_->SearchAgain(generation_, hint_);
       continue;
     }
     if (BootClock::now() + retry_after_ >= deadline_) break;
     news_.expires_after(retry_after_);
     co_await news_.async_wait(as_tuple(use_awaitable));
   }
-  Close();
+  CloseOwnLine();
   if (is_cancelled_) co_return absl::CancelledError("the call was cancelled");
   co_return refusal_.ok() ? Unreached() : refusal_;
 }
 
-std::chrono::milliseconds NodeReader::attempt_timeout() const {
-  if (options_.expects_slow_reply) return options_.timeout;
-  return std::chrono::milliseconds(options_.attempt_timeout_ms);
+asio::awaitable<absl::Status> NodeReader::Poll(pb::WatchRequest request, pb::WatchReply* reply) {
+  const std::shared_ptr<NodeReader> keep_alive = shared_from_this();
+  poll_ = &request;
+  poll_ends_at_ = BootClock::now() + std::chrono::milliseconds(request.wait_ms());
+  const absl::Status status = co_await Read(Opcode::kWatch, request, reply);
+  poll_ = nullptr;
+  co_return status;
 }
 
-void NodeReader::AwaitReply() {
+std::chrono::milliseconds NodeReader::attempt_timeout() const {
+  if (times_.expects_slow_reply) return times_.timeout;
+  return std::chrono::milliseconds(options().attempt_timeout_ms);
+}
+
+void NodeReader::StartTimeout(BootClock::time_point from) {
   constexpr std::chrono::milliseconds kPromptTimeout{500};
   constexpr int kDoublingsMax = 6;
   BootClock::duration timeout = attempt_timeout();
-  const std::optional<BootClock::duration> handshake = loop_.cluster->handshake();
+  const std::optional<BootClock::duration> handshake = line_->loop().cluster->handshake();
   // A kept connection may be dead without a sign.
-  const bool is_prompt =
-      options_.expects_prompt_reply || (connection_ != nullptr && connection_->was_resumed());
-  if (is_prompt && handshake.has_value()) {
+  if ((times_.expects_prompt_reply || line_->was_resumed()) && handshake.has_value()) {
     const int factor = 1 << std::min(timeouts_, kDoublingsMax);
     timeout = std::min<BootClock::duration>(timeout, kPromptTimeout * factor + *handshake);
   }
-  const BootClock::time_point now = BootClock::now();
-  ping_at_ = options_.any_node ? BootClock::time_point::max() : now + timeout / 2;
-  attempt_deadline_ = std::min(deadline_, now + timeout);
+  timeout_from_ = from;
+  ping_at_ = options().any_node ? BootClock::time_point::max() : from + timeout / 2;
   // A follower may have to dial the leader first.
-  if (is_relayed()) attempt_deadline_ += std::min(timeout, deadline_ - attempt_deadline_);
-}
-
-// Without a session the reply is an error, but it shows that the leader is alive.
-void NodeReader::SendPing() {
-  ping_at_ = BootClock::time_point::max();
-  last_request_id_ = NextRequestId(last_request_id_);
-  std::string bytes;
-  RequestEncoder().Ping(bytes, last_request_id_, SessionId{0}, ConnectionEpoch{0}, 0);
-  connection_->Send(bytes);
+  attempt_deadline_ = std::min(deadline_ + poll_wait_, from + (is_relayed() ? 2 : 1) * timeout);
 }
 
 std::string NodeReader::SourceOf(uint64_t term) const {
   // A node that led at its hello relays once it is replaced.
-  return absl::StrCat(address_, " ", hello_.node, " ", options_.any_node ? 0 : term);
+  return absl::StrCat(address_, " ", hello_.node, " ", options().any_node ? 0 : term);
 }
 
 void NodeReader::Cancel() {
   is_cancelled_ = true;
-  Close();
+  CloseOwnLine();
   news_.cancel();
 }
 
-void NodeReader::KeepConnection() {
-  // The hello of a node without a leader would make the next reader look elsewhere.
-  if (options_.kept == nullptr || connection_ == nullptr) return;
-  if (hello_.leader.is_zero() || hello_.is_repeated) return;
-  options_.kept->Keep(std::exchange(connection_, nullptr), !options_.any_node);
-}
-
-bool NodeReader::IsMisconfigured() const {
-  return !loop_.cluster->was_reached() && troubles_.AreAllPermanent(options_.endpoints);
+void NodeReader::CloseOwnLine() {
+  if (owns_line_) line_->Close(line_->generation());
 }
 
 absl::Status NodeReader::Unreached() {
+  EndpointErrors& errors = line_->errors();
   // Of one node, its address comes first: it stands beside others.
-  if (options_.once) {
-    troubles_.NoteSilence(options_.endpoints.front(), kNoAnswer);
-    return absl::UnavailableError(troubles_.ToString());
+  if (options().once) {
+    errors.NoteSilence(options().endpoints.front(), kNoAnswer);
+    return absl::UnavailableError(errors.ToString());
   }
-  if (IsMisconfigured()) return absl::UnavailableError(troubles_.Because(kCannotConnect));
-  loop_.cluster->OnUnreachable();
-  return absl::UnavailableError(troubles_.Because(
-      absl::StrCat(options_.any_node ? "no node answered within " : "no leader was reached within ",
-                   FormatDurationMs(options_.timeout.count()))));
+  if (line_->IsMisconfigured()) return absl::UnavailableError(errors.Because(kCannotConnect));
+  line_->loop().cluster->OnUnreachable();
+  return absl::UnavailableError(errors.Because(absl::StrCat(
+      options().any_node ? "no node answered within " : "no leader was reached within ",
+      FormatDurationMs(times_.timeout.count()))));
 }
 
 asio::awaitable<NodeReader::Attempt> NodeReader::TryOnce(Opcode opcode, const MessageLite& request,
                                                          MessageLite* reply) {
-  hint_.clear();
-  if (connection_ == nullptr) {
-    const bool is_connected = co_await Connect();
-    if (!is_connected) co_return Attempt::kFinal;
-  }
-  if (is_relayed()) hint_ = hello_.leader_address;
-  const uint32_t request_id = last_request_id_ = NextRequestId(last_request_id_);
-  std::string bytes;
-  AppendFrame(bytes, {.opcode = opcode, .group = GroupId(0), .request_id = request_id}, request);
+  bool is_connected = co_await Connect();
+  if (!is_connected) co_return Attempt::kFinal;
+  hint_ = is_relayed() ? hello_.leader_address : "";
   asked_at_ = BootClock::now();
-  connection_->Send(bytes);
-  AwaitReply();
-  attempt_deadline_ += news_wait_;
-  FrameView frame;
-  const bool is_received = co_await Receive(&frame);
-  deadline_ += std::min<BootClock::duration>(BootClock::now() - asked_at_, news_wait_);
-  if (!is_received) co_return refusal_.ok() ? Attempt::kFailed : Attempt::kFinal;
-  if (frame.header.opcode != opcode || frame.header.request_id != request_id ||
-      (frame.header.flags & kFlagReply) == 0) {
-    Fail("sent a reply that matches no request");
-    co_return Attempt::kFailed;
+  poll_wait_ = {};
+  if (poll_ != nullptr) {
+    poll_wait_ = std::max(std::chrono::ceil<std::chrono::milliseconds>(poll_ends_at_ - asked_at_),
+                          poll_wait_);
+    poll_->set_wait_ms(static_cast<uint32_t>(poll_wait_.count()));
   }
+  frame_.reset();
+  StartTimeout(asked_at_ + poll_wait_);
+  const absl::Cleanup abandon =
+      std::bind_front(&NodeLine::Abandon, line_.get(), line_->Send(this, opcode, request));
+  const bool is_received = co_await Receive();
+  deadline_ += std::min<BootClock::duration>(BootClock::now() - asked_at_, poll_wait_);
+  if (!is_received) co_return Attempt::kFailed;
+  const Frame frame = *std::exchange(frame_, std::nullopt);
+  if (frame.header.opcode == Opcode::kReason) co_return OnReason(frame.payload);
   if ((frame.header.flags & kFlagError) != 0) co_return OnError(frame.payload);
-  if (!reply->ParseFromArray(frame.payload.data(), static_cast<int>(frame.payload.size()))) {
-    Fail("sent a reply that cannot be parsed");
-    co_return Attempt::kFailed;
-  }
+  if (!reply->ParseFromString(frame.payload)) co_return Fail("sent a reply that cannot be parsed");
   // The cluster may have formed since the hello, and only another hello reveals its id.
-  if (!options_.once && cluster_id().is_zero()) {
-    Close();
-    const bool is_connected = co_await Connect();
+  if (!options().once && cluster_id().is_zero()) {
+    Reject();
+    is_connected = co_await Connect();
     if (!is_connected) co_return Attempt::kFinal;
   }
   co_return Attempt::kAnswered;
@@ -197,8 +174,7 @@ asio::awaitable<NodeReader::Attempt> NodeReader::TryOnce(Opcode opcode, const Me
 NodeReader::Attempt NodeReader::OnError(absl::string_view payload) {
   pb::Error error;
   if (!error.ParseFromArray(payload.data(), static_cast<int>(payload.size()))) {
-    Fail("sent an error that cannot be parsed");
-    return Attempt::kFailed;
+    return Fail("sent an error that cannot be parsed");
   }
   if (is_repeated_ && error.cause() == pb::ERROR_CAUSE_ALREADY_CLOSED) return Attempt::kAnswered;
   Fail(error.message());
@@ -225,137 +201,73 @@ NodeReader::Attempt NodeReader::OnError(absl::string_view payload) {
       refusal_ = absl::AbortedError(error.message());
       return Attempt::kFinal;
     default:
-      if (options_.any_node) return Attempt::kFailed;
+      if (options().any_node) return Attempt::kFailed;
       hint_ = error.leader().client_address();
-      if (!hint_.empty()) troubles_.NoteLeaderElsewhere(address_, hint_);
+      if (!hint_.empty()) line_->errors().NoteLeaderElsewhere(address_, hint_);
       return Attempt::kFailed;
   }
 }
 
 bool NodeReader::FallsBack(absl::string_view denial) {
-  if (loop_.tls == nullptr || std::exchange(has_fallen_back_, true)) return false;
-  if (loop_.tls->HasNewerToken(credentials_)) return true;
-  if (!loop_.tls->IsPrincipalUnproven(credentials_)) return false;
-  loop_.tls->OnDenied(credentials_, denial);
+  const std::shared_ptr<ClientTls>& tls = line_->loop().tls;
+  if (tls == nullptr || std::exchange(has_fallen_back_, true)) return false;
+  if (tls->HasNewerToken(credentials_)) return true;
+  if (!tls->IsPrincipalUnproven(credentials_)) return false;
+  tls->OnDenied(credentials_, denial);
   return true;
 }
 
 asio::awaitable<bool> NodeReader::Connect() {
-  if (!std::exchange(is_searching_, true)) pool_.Start(BootClock::Read());
-  pool_.set_cluster_id(cluster_id());
-  const BootClock::duration handshake =
-      loop_.cluster->handshake().value_or(BootClock::duration::zero());
-  pool_.set_round_trip_ns(
-      std::min(std::chrono::nanoseconds(handshake).count() / 3, kRoundTripNsMax));
-  while (connection_ == nullptr && !is_cancelled_ && !IsMisconfigured()) {
-    if (!is_searching_) SearchAgain("");  // The node that was found has closed the connection.
-    pool_.OnTime(BootClock::Read());
-    if (options_.once && !troubles_.empty() && !pool_.IsAwaitingNode()) break;
+  while (!line_->is_connected()) {
+    if (is_cancelled_ || line_->IsMisconfigured()) co_return false;
+    const BootClock::time_point wakeup = line_->Search();
+    if (options().once && !line_->errors().empty() && !line_->IsAwaitingNode()) co_return false;
     if (BootClock::now() >= deadline_) {
-      pool_.NoteSilence();
-      break;
+      line_->NoteSilence();
+      co_return false;
     }
-    CarryOut();
-    const LocalTime wakeup = pool_.NextWakeup();
-    news_.expires_at(wakeup == kNeverLocal ? deadline_
-                                           : std::min(deadline_, BootClock::ToTimePoint(wakeup)));
+    news_.expires_at(std::min(deadline_, wakeup));
     co_await news_.async_wait(as_tuple(use_awaitable));
   }
-  co_return connection_ != nullptr;
+  generation_ = line_->generation();
+  address_ = line_->address();
+  hello_ = line_->hello();
+  credentials_ = line_->credentials();
+  co_return !is_cancelled_;
 }
 
-void NodeReader::OnFound(ConnectionPool::Found found) {
-  connection_ = dials_.extract(found.link).mapped();
-  credentials_ = connection_->credentials();
-  address_ = std::move(found.address);
-  hello_ = std::move(found.hello);
-  decoder_ = std::move(found.decoder);
-  is_searching_ = false;
-  pool_.Stop();
-  const ClusterId cluster = pool_.cluster_id();
-  ClusterId& wanted = *options_.cluster_id;
-  if (!options_.once) {
-    loop_.cluster->OnReply(address_, cluster);
-    if (!connection_->was_resumed())
-      loop_.cluster->set_handshake(std::chrono::nanoseconds(found.handshake_ns));
-    if (wanted.is_zero()) wanted = loop_.cluster->id();
-  }
-  if (wanted.is_zero()) wanted = cluster;
-  // A concurrent call may have selected another cluster since the dial.
-  if (!cluster.is_zero() && cluster != wanted) {
-    Fail(WrongCluster(cluster, wanted));
-    pool_.set_cluster_id(wanted);
-    SearchAgain("");
-  }
-}
-
-void NodeReader::SearchAgain(const std::string& hint) {
-  if (options_.kept != nullptr) options_.kept->CloseAll();  // They probably lead to the same node.
-  Close();
-  is_searching_ = true;
-  pool_.Search(BootClock::Read(), {.hint = hint == address_ ? "" : hint});
-}
-
-void NodeReader::CarryOut() {
-  constexpr std::chrono::minutes kIdleMax{
-      1};  // Firewalls forget connections that are idle for long.
-  const LinkActions actions = std::exchange(actions_, {});
-  for (const LinkId link : actions.close) dials_.extract(link).mapped()->Close();
-  for (const Poll& poll : actions.poll) dials_.at(poll.link)->Send(poll.bytes);
-  for (const Dial& dial : actions.dial) {
-    std::shared_ptr<Connection>& connection = dials_[dial.link];
-    if (options_.kept != nullptr) {
-      connection = options_.kept->Take(dial.address, !options_.any_node, kIdleMax);
-    }
-    if (connection != nullptr) {
-      connection->Resume(this, dial.link);
-    } else {
-      connection = std::make_shared<Connection>(loop_, this, dial.link);
-      connection->Dial(dial.address);
-    }
-  }
-}
-
-asio::awaitable<bool> NodeReader::Receive(FrameView* frame) {
-  for (;;) {
-    const FrameDecoder::Result result = decoder_.Next(frame);
-    if (result == FrameDecoder::Result::kError) {
-      co_return Fail(decoder_.status().message());
-    }
-    if (result == FrameDecoder::Result::kFrame) {
-      if (IsPush(frame->header.opcode)) continue;
-      if (frame->header.opcode == Opcode::kPing) {
-        if (BootClock::now() - asked_at_ < 2 * attempt_timeout()) AwaitReply();
-        continue;
-      }
-      if (frame->header.opcode != Opcode::kReason) co_return true;
-      co_return OnReason(frame->payload);
-    }
-    if (connection_ == nullptr) co_return false;
+asio::awaitable<bool> NodeReader::Receive() {
+  while (!frame_.has_value()) {
+    if (is_cancelled_ || !line_->is_connected() || line_->generation() != generation_)
+      co_return false;
+    // The reply to a ping, or to another reader, shows that the node is only busy.
+    const BootClock::time_point heard_at = line_->heard_at();
+    if (heard_at > timeout_from_ && heard_at - asked_at_ - poll_wait_ < 2 * attempt_timeout())
+      StartTimeout(heard_at);
     if (BootClock::now() >= attempt_deadline_) {
       ++timeouts_;
       // The call's deadline may cut off the last attempt of a throttled read.
       if (BootClock::now() < deadline_ || retry_after_.count() == 0) refusal_ = absl::OkStatus();
-      troubles_.NoteSilence(address_, kSlowNode);
+      line_->errors().NoteSilence(address_, kSlowNode);
       co_return false;
     }
     if (BootClock::now() >= ping_at_) {
-      SendPing();
-      continue;
+      ping_at_ = BootClock::time_point::max();
+      line_->SendPing();
     }
     news_.expires_at(std::min(attempt_deadline_, ping_at_));
     co_await news_.async_wait(as_tuple(use_awaitable));
   }
+  co_return true;
 }
 
-// Always false, so that a caller can return it.
-bool NodeReader::Fail(absl::string_view why, Permanence permanence) {
+NodeReader::Attempt NodeReader::Fail(absl::string_view why, Permanence permanence) {
   refusal_ = absl::OkStatus();
-  troubles_.Note(address_, why, permanence);
-  return false;
+  line_->errors().Note(address_, why, permanence);
+  return Attempt::kFailed;
 }
 
-bool NodeReader::OnReason(absl::string_view payload) {
+NodeReader::Attempt NodeReader::OnReason(absl::string_view payload) {
   pb::Reason reason;
   if (!reason.ParseFromArray(payload.data(), static_cast<int>(payload.size()))) reason.Clear();
   if (!IsUnknownOpcode(reason)) {
@@ -364,50 +276,19 @@ bool NodeReader::OnReason(absl::string_view payload) {
   Fail("runs an older version of lockd that does not support the request");
   // If a follower does not support the request, the leader still may.
   const bool tries_leader = is_relayed() && !std::exchange(has_tried_leader_, true);
-  if (!tries_leader && (!hello_.leader.is_zero() || options_.any_node)) {
-    refusal_ = OlderVersion(address_);
-  }
-  return false;
+  if (tries_leader || (hello_.leader.is_zero() && !options().any_node)) return Attempt::kFailed;
+  refusal_ = OlderVersion(address_);
+  return Attempt::kFinal;
 }
 
-void NodeReader::Close() {
-  if (connection_ != nullptr) std::exchange(connection_, nullptr)->Close();
-  is_searching_ = false;
-  pool_.Stop();
-  CarryOut();
-}
-
-// ---- The connections
-
-void NodeReader::OnConnected(Connection& connection) {
-  connection.Send(pool_.OnConnected(BootClock::Read(), connection.link(),
-                                    {.access_token = connection.access_token()}));
-}
-
-void NodeReader::OnHandshake(Connection& connection) {
-  pool_.OnHandshake(BootClock::Read(), connection.link(), /*has_holds=*/false);
-}
-
-void NodeReader::OnBytes(Connection& connection, absl::string_view bytes) {
+void NodeReader::OnFrame(const FrameView& frame) {
+  frame_ = {frame.header, std::string(frame.payload)};
   news_.cancel();
-  if (&connection == connection_.get()) return decoder_.Feed(bytes);
-  std::optional<ConnectionPool::Found> found =
-      pool_.OnBytes(BootClock::Read(), connection.link(), bytes);
-  if (found) OnFound(*std::move(found));
-  CarryOut();
 }
 
-void NodeReader::OnClosed(Connection& connection) {
+void NodeReader::OnChange(bool has_failed) {
+  if (has_failed) refusal_ = absl::OkStatus();
   news_.cancel();
-  refusal_ = absl::OkStatus();
-  if (&connection == connection_.get()) {
-    troubles_.Note(address_, connection.failure(), connection.failure_permanence());
-    connection_ = nullptr;
-    return;
-  }
-  const LinkId link = connection.link();
-  pool_.OnClosed(BootClock::Read(), link, connection.failure(), connection.failure_permanence());
-  dials_.erase(link);
 }
 
 }  // namespace lockd::client

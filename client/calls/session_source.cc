@@ -37,6 +37,19 @@ std::chrono::milliseconds SessionSource::operation_timeout() const {
   return client::Saturated(options_.operation_timeout.value_or(kDefaultTimeout));
 }
 
+std::shared_ptr<SessionSource> SessionSource::WithOptions(const SessionOptions& options) {
+  const SessionOptions wanted = Inherit(options, options_);
+  if (wanted == options_) return shared_from_this();
+  // In a forked child, the mutex may be locked for ever.
+  if (shared_->process.IsInherited()) return std::make_shared<SessionSource>(shared_, wanted);
+  const MutexLock lock(&mutex_);
+  if (other_ == nullptr || other_->options_ != wanted) {
+    other_ = std::make_shared<SessionSource>(shared_, wanted);
+    other_->keeps_idle_session_ = false;
+  }
+  return other_;
+}
+
 std::shared_ptr<SessionCore> SessionSource::Find() const {
   std::shared_ptr<SessionCore> session = session_.lock();
   const bool has_ended = session == nullptr || session->validity()->process.IsInherited() ||
@@ -73,7 +86,7 @@ absl::StatusOr<std::shared_ptr<SessionCore>> SessionSource::Adopt(
     const absl::StatusOr<Session>& opened) {
   if (!opened.ok()) return opened.status();
   const std::shared_ptr<SessionCore>& session = Internals::OwnerOf(*opened)->core();
-  session->KeepWhileUnused(shared_->loop.background != nullptr ? kWaitWithoutLimit : kIdleMax);
+  session->KeepWhileUnused(keeps_idle_session_ ? kWaitWithoutLimit : kIdleMax);
   session_ = session;
   has_opened_ = true;
   return session;

@@ -19,167 +19,182 @@ using std::chrono::milliseconds;
 
 // ---- The core
 
-WatchCore::WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options)
+WatchCore::WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options, bool tracks_age)
     : shared_(std::move(shared)),
       options_(std::move(options)),
+      tracks_age_(tracks_age),
       progress_(options_, shared_->options.endpoints.size()),
-      confirmed_at_(Clock::now()),
-      progress_at_(confirmed_at_) {}
+      cluster_id_(options_.after_index == 0 ? ClusterId() : options_.after_cluster_id) {}
 
 asio::awaitable<absl::StatusOr<LockEvent>> WatchCore::Next(
     milliseconds wait, std::shared_ptr<CallCancellation> cancellation) {
+  if (is_busy_)
+    co_return absl::FailedPreconditionError("another call of Next on this watch is in progress");
+  is_busy_ = true;
+  const Clock::time_point until =
+      wait == kWaitWithoutLimit ? Clock::time_point::max() : Clock::now() + client::Saturated(wait);
+  absl::Status status;
+  for (bool has_polled = false; status.ok() && !progress_.has_event();) {
+    const auto left = std::max(until - Clock::now(), Clock::duration::zero());
+    const bool is_poll = !progress_.needs_state();
+    if (is_poll && std::exchange(has_polled, true) && left == Clock::duration::zero()) {
+      status = absl::DeadlineExceededError(absl::StrCat(
+          "no event occurred within ", FormatDurationMs(client::Saturated(wait).count())));
+    } else {
+      status = co_await Step(std::chrono::ceil<milliseconds>(left), cancellation);
+    }
+  }
+  is_busy_ = false;
+  if (!status.ok()) co_return status;
+  LockEvent event = progress_.Take();
+  event.cluster_id = cluster_id_;
+  co_return event;
+}
+
+asio::awaitable<absl::Status> WatchCore::Step(milliseconds wait,
+                                              std::shared_ptr<CallCancellation> cancellation) {
   if (!options_.name.empty() && !options_.prefix.empty()) {
     co_return absl::InvalidArgumentError("a watch takes either a name or a prefix, not both");
   }
-  if (is_busy_)
-    co_return absl::FailedPreconditionError("another call of Next on this watch is in progress");
+  if (is_stopped_) co_return absl::CancelledError("the watch has ended");
   if (!std::exchange(has_started_, true)) AddWeak(shared_->watches, shared_from_this());
-  is_busy_ = true;
-  absl::Status status = co_await Learn(wait, cancellation);
-  is_busy_ = false;
-  cancellation->Detach();
-  if (status.ok()) {
-    LockEvent event = progress_.Take();
-    event.cluster_id = *cluster_id_;
-    co_return event;
-  }
-  const NodeReader* const failed = leader_ != nullptr ? leader_.get() : node_.get();
-  if (absl::IsUnavailable(status) && failed != nullptr && failed->has_met_other_cluster()) {
-    status = absl::UnavailableError(absl::StrCat(
-        status.message(), " (a watch stays with its cluster, so start a new one after a restore)"));
-  }
-  // If only the wait has ended, the connections are intact and are kept.
-  if (!absl::IsDeadlineExceeded(status)) node_ = leader_ = nullptr;
-  co_return status;
-}
-
-asio::awaitable<absl::Status> WatchCore::Learn(milliseconds wait,
-                                               std::shared_ptr<CallCancellation> cancellation) {
-  const Clock::time_point until =
-      wait == kWaitWithoutLimit ? Clock::time_point::max() : Clock::now() + client::Saturated(wait);
-  bool has_asked = false;
-  while (!progress_.has_event()) {
-    if (is_stopped_) co_return absl::CancelledError("the watch has ended");
-    absl::Status status;
-    if (progress_.needs_state()) {
-      status = co_await ReadState(cancellation);
-    } else {
-      const auto left = std::max(until - Clock::now(), Clock::duration::zero());
-      if (has_asked && left == Clock::duration::zero()) {
-        co_return absl::DeadlineExceededError(absl::StrCat(
-            "no event occurred within ", FormatDurationMs(client::Saturated(wait).count())));
-      }
-      has_asked = true;
-      status =
-          co_await Poll(std::min(std::chrono::ceil<milliseconds>(left), kPollWait), cancellation);
-    }
-    if (!status.ok()) co_return status;
-  }
-  co_return absl::OkStatus();
-}
-
-std::shared_ptr<NodeReader> WatchCore::Ready(std::shared_ptr<NodeReader>* reader, bool any_node,
-                                             CallCancellation& cancellation) {
-  if (*reader == nullptr) {
-    const ReadOptions options{.stale = any_node, .timeout = options_.timeout};
-    client::NodeReaderOptions of_reader = ReaderOptionsOf(*shared_, options);
-    of_reader.expects_prompt_reply = !progress_.needs_state();
-    *reader = MakeReader(shared_->loop, std::move(of_reader), cluster_id_);
-  }
-  (*reader)->RenewDeadline();
-  cancellation.Attach(*reader);
-  return *reader;
-}
-
-// ---- Requests
-
-asio::awaitable<absl::Status> WatchCore::ReadState(std::shared_ptr<CallCancellation> cancellation) {
-  const std::shared_ptr<NodeReader> leader = Ready(&leader_, false, *cancellation);
   absl::Status status;
-  if (progress_.needs_lock_record()) {
-    const pb::GetLockRequest request = progress_.LockRequest();
-    pb::GetLockReply reply;
-    status = co_await leader->Read(Opcode::kGetLock, request, &reply);
-    const bool is_accepted = status.ok() && Accept(*shared_, *leader, {}, reply.stamp());
-    if (is_accepted) progress_.OnLock(reply);
-    if (!is_accepted) leader->Reject();
+  if (!progress_.needs_state()) {
+    status = co_await Poll(wait, cancellation);
+  } else if (progress_.needs_lock_record()) {
+    status = co_await ReadLock(Leader(*cancellation));
   } else {
-    status = co_await ReadPage(leader);
+    status = co_await ReadPage(Leader(*cancellation));
   }
-  if (!progress_.needs_state()) leader_ = nullptr;
+  cancellation->Detach();
+  if (leader_ != nullptr && !progress_.needs_state()) {
+    if (status.ok() && shared_->CheckOpen().ok()) leader_->KeepConnection();
+    leader_ = nullptr;
+  }
+  if (absl::IsUnavailable(status)) takes_any_cluster_ = true;
+  if (!status.ok()) {
+    node_ = leader_ = nullptr;
+    line_ = nullptr;
+  }
   co_return status;
-}
-
-asio::awaitable<absl::Status> WatchCore::ReadPage(std::shared_ptr<NodeReader> leader) {
-  const pb::ListLocksRequest request = progress_.PageRequest();
-  pb::ListLocksReply reply;
-  const absl::Status status = co_await leader->Read(Opcode::kListLocks, request, &reply);
-  if (!status.ok()) co_return status;
-  const std::string source = leader->SourceOf(reply.stamp().term());
-  const bool is_same_node = request.cursor() == 0 || source == page_from_;
-  if (is_same_node && Accept(*shared_, *leader, {}, reply.stamp())) {
-    page_from_ = source;
-    progress_.OnPage(reply);
-  } else {
-    leader->Reject();
-    progress_.StartOver();
-  }
-  co_return absl::OkStatus();
-}
-
-asio::awaitable<absl::Status> WatchCore::Poll(milliseconds wait,
-                                              std::shared_ptr<CallCancellation> cancellation) {
-  const std::shared_ptr<NodeReader> node = Ready(&node_, true, *cancellation);
-  node->set_news_wait(wait);
-  const pb::WatchRequest request = progress_.EventsRequest(wait);
-  pb::WatchReply reply;
-  const absl::Status status = co_await node->Read(Opcode::kWatch, request, &reply);
-  if (!status.ok()) co_return status;
-  if (!progress_.CheckCluster(*cluster_id_)) co_return absl::OkStatus();
-  const bool is_current = progress_.OnEvents(reply);
-  if (!is_current) node->Reject();
-  const uint64_t applied_index = reply.stamp().applied_index();
-  if (std::exchange(applied_index_, applied_index) != applied_index) progress_at_ = Clock::now();
-  const bool is_quiet = reply.events().empty() && !reply.is_gone();
-  if (!is_quiet) co_return absl::OkStatus();
-  // The limit is half of kPollWait, so that CheckNode follows every full-length poll during which
-  // the node applied no entry.
-  const bool has_stalled = Clock::now() - progress_at_ >= kPollWait / 2;
-  if (is_current && has_stalled) {
-    const absl::Status checked = co_await CheckNode(node);
-    if (!checked.ok()) co_return checked;
-  }
-  if (Clock::now() - confirmed_at_ < kConfirmInterval) co_return absl::OkStatus();
-  const absl::Status confirmed = co_await Confirm(cancellation);
-  co_return confirmed;
-}
-
-asio::awaitable<absl::Status> WatchCore::CheckNode(std::shared_ptr<NodeReader> node) {
-  node->set_news_wait(milliseconds(0));
-  node->RenewDeadline();
-  const pb::StatusRequest request;
-  pb::StatusReply reply;
-  const absl::Status status = co_await node->Read(Opcode::kStatus, request, &reply);
-  progress_at_ = Clock::now();
-  if (status.ok() && reply.leader_id() == 0) node->Reject();
-  co_return status;
-}
-
-asio::awaitable<absl::Status> WatchCore::Confirm(std::shared_ptr<CallCancellation> cancellation) {
-  const std::shared_ptr<NodeReader> leader = Ready(&leader_, false, *cancellation);
-  const absl::StatusOr<uint64_t> committed = co_await ReadCommittedIndex(*shared_, *leader);
-  if (!committed.ok()) co_return committed.status();
-  leader_ = nullptr;
-  confirmed_at_ = Clock::now();
-  progress_.OnCommitted(*committed);
-  co_return absl::OkStatus();
 }
 
 void WatchCore::Stop() {
   is_stopped_ = true;
-  for (const std::shared_ptr<NodeReader>& reader : {node_, leader_}) {
+  for (const Reader& reader : {std::exchange(node_, {}), std::exchange(leader_, {})}) {
     if (reader != nullptr) reader->Cancel();
   }
+  line_ = nullptr;
+}
+
+// ---- Readers
+
+client::NodeReaderOptions WatchCore::ReaderOptions(bool any_node) {
+  client::NodeReaderOptions options =
+      ReaderOptionsOf(*shared_, {.stale = any_node, .timeout = options_.timeout});
+  options.expects_prompt_reply = !progress_.needs_state();
+  if (!takes_any_cluster_) *options.cluster_id = cluster_id_;
+  if (!any_node) options.kept = shared_->kept;
+  return options;
+}
+
+WatchCore::Reader WatchCore::Leader(CallCancellation& cancellation) {
+  if (leader_ == nullptr) {
+    const client::NodeReaderOptions options = ReaderOptions(/*any_node=*/false);
+    leader_ = std::make_shared<NodeReader>(shared_->watch_lines.ToLeader(shared_->loop, options),
+                                           options);
+  }
+  leader_->RenewDeadline();
+  cancellation.Attach(leader_);
+  return leader_;
+}
+
+WatchCore::Reader WatchCore::Node(CallCancellation& cancellation) {
+  if (node_ == nullptr) {
+    const client::NodeReaderOptions options = ReaderOptions(/*any_node=*/true);
+    line_ = shared_->watch_lines.ForEvents(shared_->loop, options, options_.prefix.size());
+    node_ = std::make_shared<NodeReader>(line_->line(), options);
+  }
+  node_->RenewDeadline();
+  cancellation.Attach(node_);
+  return node_;
+}
+
+bool WatchCore::IsSameCluster(const NodeReader& reader) {
+  takes_any_cluster_ = false;
+  const ClusterId before = std::exchange(cluster_id_, reader.cluster_id());
+  if (before.is_zero() || before == cluster_id_) return true;
+  progress_.StartOver();
+  return false;
+}
+
+// ---- Requests
+
+asio::awaitable<absl::Status> WatchCore::ReadLock(Reader leader) {
+  const pb::GetLockRequest request = progress_.LockRequest();
+  pb::GetLockReply reply;
+  const absl::Status status =
+      co_await ReadMonotonic(*shared_, *leader, {}, Opcode::kGetLock, request, &reply);
+  if (!status.ok() || !IsSameCluster(*leader)) co_return status;
+  confirmed_at_ = leader->asked_at();
+  progress_.OnLock(reply);
+  co_return status;
+}
+
+asio::awaitable<absl::Status> WatchCore::ReadPage(Reader leader) {
+  const pb::ListLocksRequest request = progress_.PageRequest();
+  pb::ListLocksReply reply;
+  absl::Status status = co_await leader->Read(Opcode::kListLocks, request, &reply);
+  if (!status.ok() || !IsSameCluster(*leader)) co_return status;
+  const std::string source = leader->SourceOf(reply.stamp().term());
+  if (reply.is_filtered()) {
+    // Such a page is no state. The node refuses the poll too, and explains why.
+    const pb::WatchRequest poll = progress_.EventsRequest(milliseconds(0));
+    pb::WatchReply unused;
+    status = co_await leader->Read(Opcode::kWatch, poll, &unused);
+    progress_.StartOver();
+  } else if (request.cursor() != 0 && source != page_from_) {
+    progress_.StartOver();
+  } else if (Accept(*shared_, *leader, {}, reply.stamp())) {
+    page_from_ = source;
+    confirmed_at_ = leader->asked_at();
+    progress_.OnPage(reply);
+  } else {
+    leader->Reject();
+  }
+  co_return status;
+}
+
+asio::awaitable<absl::Status> WatchCore::Poll(milliseconds wait,
+                                              std::shared_ptr<CallCancellation> cancellation) {
+  const Reader node = Node(*cancellation);
+  const milliseconds interval = tracks_age_ ? kAgeInterval : kConfirmInterval;
+  if (confirm_at_ == Clock::time_point()) confirm_at_ = line_->NextTick(interval);
+  wait = std::min(wait, std::chrono::ceil<milliseconds>(confirm_at_ - Clock::now()));
+  if (!progress_.has_reached_committed()) wait = std::min(wait, client::WatchLine::kCheckInterval);
+  // A position in the log of another cluster could wait for ever.
+  if (takes_any_cluster_ || wait.count() < 0) wait = milliseconds(0);
+  line_->OnPoll(Clock::now() + wait);
+  pb::WatchReply reply;
+  absl::Status status = co_await node->Poll(progress_.EventsRequest(wait), &reply);
+  if (!status.ok() || is_stopped_ || !IsSameCluster(*node)) co_return status;
+  if (!progress_.OnEvents(reply)) node->Reject();
+  if (progress_.is_consistent() && progress_.has_reached_committed()) current_at_ = confirmed_at_;
+  const bool is_quiet = reply.events().empty() && !reply.is_gone();
+  const bool needs_new_time = tracks_age_ && current_at_ == confirmed_at_;
+  if ((!is_quiet && !needs_new_time) || Clock::now() < confirm_at_) co_return status;
+  status = co_await Confirm(Leader(*cancellation));
+  co_return status;
+}
+
+asio::awaitable<absl::Status> WatchCore::Confirm(Reader leader) {
+  const absl::StatusOr<uint64_t> committed = co_await ReadCommittedIndex(*shared_, *leader);
+  if (!committed.ok()) co_return committed.status();
+  confirm_at_ = {};
+  confirmed_at_ = leader->asked_at();
+  progress_.OnCommitted(*committed);
+  if (progress_.is_consistent() && progress_.has_reached_committed()) current_at_ = confirmed_at_;
+  co_return absl::OkStatus();
 }
 
 // ---- Handles

@@ -1,5 +1,5 @@
 // WatchCore performs the I/O of a watch. It sends the requests that WatchProgress needs, but only
-// while a call of Next is waiting for an event.
+// during a call of Next or Step. The watches of a client share their connections (watch_lines.h).
 //
 // Threading: loop only, except for WatchOwner.
 #ifndef LOCKD_CLIENT_CALLS_WATCH_CORE_H_
@@ -18,6 +18,7 @@
 #include "client/calls/call.h"
 #include "client/calls/client_shared.h"
 #include "client/calls/node_reader.h"
+#include "client/calls/watch_lines.h"
 #include "client/calls/watch_progress.h"
 #include "client/net/forks.h"
 
@@ -25,51 +26,57 @@ namespace lockd::internal {
 
 class WatchCore : public std::enable_shared_from_this<WatchCore> {
  public:
-  // How long a node may hold back its reply while there is no event. It is short, so that the watch
-  // needs at most 2 s to leave a node that is stopped or cut off from the cluster.
-  static constexpr std::chrono::milliseconds kPollWait{750};
-  // How often a quiet watch compares its node with the leader.
+  // How often a quiet watch compares its node with the leader. No poll waits for longer.
   static constexpr std::chrono::milliseconds kConfirmInterval{10'000};
+  // The same for a watch that tracks current_at(), whether it is quiet or not.
+  static constexpr std::chrono::milliseconds kAgeInterval{1'000};
 
-  WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options);
+  WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options, bool tracks_age = false);
 
   // Returns the next event, or an error that Watch::Next (watch.h) lists.
   boost::asio::awaitable<absl::StatusOr<LockEvent>> Next(
       std::chrono::milliseconds wait, std::shared_ptr<CallCancellation> cancellation);
+  // Instead of Next: reads a part of the state, or polls once. The events wait in progress().
+  boost::asio::awaitable<absl::Status> Step(std::chrono::milliseconds wait,
+                                            std::shared_ptr<CallCancellation> cancellation);
   // Called when the last handle is destroyed or the client is closed. Cancels the request in flight.
   void Stop();
 
+  [[nodiscard]] client::WatchProgress& progress() { return progress_; }
+  // While progress() is consistent, it has every change that was acknowledged before this time.
+  [[nodiscard]] BootClock::time_point current_at() const { return current_at_; }
+
  private:
   using Clock = BootClock;
+  using Reader = std::shared_ptr<client::NodeReader>;
 
-  // Sends requests until an event is available, or `wait` is over.
-  boost::asio::awaitable<absl::Status> Learn(std::chrono::milliseconds wait,
-                                             std::shared_ptr<CallCancellation> cancellation);
-  boost::asio::awaitable<absl::Status> ReadState(std::shared_ptr<CallCancellation> cancellation);
-  boost::asio::awaitable<absl::Status> ReadPage(std::shared_ptr<client::NodeReader> leader);
+  boost::asio::awaitable<absl::Status> ReadLock(Reader leader);
+  boost::asio::awaitable<absl::Status> ReadPage(Reader leader);
   boost::asio::awaitable<absl::Status> Poll(std::chrono::milliseconds wait,
                                             std::shared_ptr<CallCancellation> cancellation);
-  // Asks the node for its status. If it knows no leader, it receives no new events, so the watch
-  // moves to another node.
-  boost::asio::awaitable<absl::Status> CheckNode(std::shared_ptr<client::NodeReader> node);
   // Reads the leader's commit index, so that a quiet watch notices if its node has fallen behind.
-  boost::asio::awaitable<absl::Status> Confirm(std::shared_ptr<CallCancellation> cancellation);
-  // Returns `*reader` with a new deadline, and creates it if it is null. A reader keeps its
-  // connection between requests.
-  std::shared_ptr<client::NodeReader> Ready(std::shared_ptr<client::NodeReader>* reader,
-                                            bool any_node, CallCancellation& cancellation);
+  boost::asio::awaitable<absl::Status> Confirm(Reader leader);
+  // Takes the cluster of a reply. If the position is from another one, starts over and returns false.
+  [[nodiscard]] bool IsSameCluster(const client::NodeReader& reader);
+
+  // These return the reader with a new deadline, and create it if necessary.
+  Reader Leader(CallCancellation& cancellation);
+  Reader Node(CallCancellation& cancellation);
+  [[nodiscard]] client::NodeReaderOptions ReaderOptions(bool any_node);
 
   const std::shared_ptr<ClientShared> shared_;
   const WatchOptions options_;
-  // All readers of the watch use this cluster, because progress_ is a position in its log.
-  const std::shared_ptr<ClusterId> cluster_id_ = std::make_shared<ClusterId>();
+  const bool tracks_age_;
   client::WatchProgress progress_;
-  std::shared_ptr<client::NodeReader> node_;    // the source of the events
-  std::shared_ptr<client::NodeReader> leader_;  // set only while the leader is being read
-  std::string page_from_;                       // the node that returned the last page
-  Clock::time_point confirmed_at_;              // when Confirm last succeeded
-  Clock::time_point progress_at_;  // when the node last showed a new entry, or was last checked
-  uint64_t applied_index_ = 0;     // in the last reply of the node
+  ClusterId cluster_id_;           // in whose log progress_ counts; zero if that is unknown
+  bool takes_any_cluster_ = true;  // until a reply, and again after the cluster was unavailable
+  std::shared_ptr<client::WatchLine> line_;
+  Reader node_;            // the source of the events, on line_
+  Reader leader_;          // set only while the leader is being read
+  std::string page_from_;  // the node that returned the last page
+  Clock::time_point confirm_at_;
+  Clock::time_point confirmed_at_;  // when the index of the last Confirm was asked for
+  Clock::time_point current_at_;
   bool has_started_ = false;
   bool is_busy_ = false;
   bool is_stopped_ = false;

@@ -18,8 +18,7 @@ WatchProgress::WatchProgress(WatchOptions options, size_t nodes)
     : options_(std::move(options)),
       nodes_(nodes),
       needs_state_(options_.after_index == 0),
-      after_index_(options_.after_index),
-      expected_cluster_(needs_state_ ? ClusterId() : options_.after_cluster_id) {}
+      after_index_(options_.after_index) {}
 
 LockEvent WatchProgress::Take() {
   LOCKD_CHECK(!events_.empty(), "no event to take");
@@ -37,8 +36,9 @@ pb::GetLockRequest WatchProgress::LockRequest() const {
 }
 
 void WatchProgress::OnLock(const pb::GetLockReply& reply) {
-  after_index_ = reply.stamp().applied_index();
+  after_index_ = state_index_ = reply.stamp().applied_index();
   const LockRecord lock = ToRecord(reply, false);
+  is_delayed_ = lock.is_delayed;
   if (lock.holds > lock.holders.size()) {
     is_paging_ = true;
     return;
@@ -58,7 +58,8 @@ pb::ListLocksRequest WatchProgress::PageRequest() const {
 }
 
 void WatchProgress::OnPage(const pb::ListLocksReply& reply) {
-  if (cursor_ == 0) after_index_ = reply.stamp().applied_index();
+  state_index_ = reply.stamp().applied_index();
+  if (cursor_ == 0) after_index_ = state_index_;
   for (const pb::LockRecord& lock : reply.locks()) {
     CollectHolds(ToRecord(lock, reply.stamp(), Age()));
   }
@@ -68,8 +69,8 @@ void WatchProgress::OnPage(const pb::ListLocksReply& reply) {
   if (is_paging_ && cursor_ != 0) return;
   std::stable_sort(collected_.begin(), collected_.end(),
                    [](const LockEvent& a, const LockEvent& b) { return a.token < b.token; });
-  EmitCollected();
-  if (cursor_ == 0) EndState();
+  if (cursor_ == 0) return EndState();
+  EmitCollected(/*kept=*/1);  // The remaining pages may be empty, and an event must mark the end.
 }
 
 void WatchProgress::CollectHolds(const LockRecord& lock) {
@@ -87,33 +88,30 @@ void WatchProgress::CollectHolds(const LockRecord& lock) {
   }
 }
 
-void WatchProgress::EmitCollected() {
-  for (LockEvent& event : std::exchange(collected_, {})) {
-    event.starts_over = !std::exchange(is_state_begun_, true);
-    events_.push_back(std::move(event));
+void WatchProgress::EmitCollected(size_t kept) {
+  for (; collected_.size() > kept; collected_.pop_front()) {
+    collected_.front().starts_over = !std::exchange(is_state_begun_, true);
+    events_.push_back(std::move(collected_.front()));
   }
 }
 
 void WatchProgress::EndState() {
-  EmitCollected();
-  // An event without a token reports that the lock is free or, after a gap, that no lock is held.
-  if (!is_state_begun_ && (has_gap_ || !options_.name.empty())) {
-    events_.push_back({.index = after_index_, .lock_id = options_.name, .starts_over = true});
+  if (collected_.empty()) {
+    collected_.push_back(
+        {.index = after_index_, .lock_id = options_.name, .is_delayed = is_delayed_});
   }
-  if (!events_.empty()) events_.back().ends_entry = true;
-  needs_state_ = has_gap_ = is_state_begun_ = is_paging_ = false;
-  after_events_ = 0;
-  cursor_ = 0;
-  nodes_without_ = 0;
+  EmitCollected(/*kept=*/0);
+  events_.back().ends_entry = true;
+  needs_state_ = false;
 }
 
 void WatchProgress::StartOver() {
-  // If the caller has already received events, it must learn that they may be out of date.
-  has_gap_ = has_gap_ || is_state_begun_ || !needs_state_;
   needs_state_ = true;
-  is_state_begun_ = is_paging_ = false;
+  is_state_begun_ = is_paging_ = has_polled_ = false;
   collected_.clear();
-  cursor_ = 0;
+  cursor_ = committed_index_ = 0;
+  after_events_ = 0;
+  nodes_without_ = 0;
 }
 
 // ---- The events after the state
@@ -128,13 +126,6 @@ pb::WatchRequest WatchProgress::EventsRequest(std::chrono::milliseconds wait) co
   return request;
 }
 
-bool WatchProgress::CheckCluster(ClusterId cluster_id) {
-  const ClusterId expected = std::exchange(expected_cluster_, ClusterId());
-  if (expected.is_zero() || expected == cluster_id) return true;
-  StartOver();
-  return false;
-}
-
 bool WatchProgress::OnEvents(const pb::WatchReply& reply) {
   if (reply.is_gone()) {
     ++nodes_without_;
@@ -143,6 +134,7 @@ bool WatchProgress::OnEvents(const pb::WatchReply& reply) {
     return true;
   }
   nodes_without_ = 0;
+  has_polled_ = true;
   for (int i = 0; i < reply.events_size(); ++i) {
     std::optional<LockEvent> event = ToRecord(reply.events(i));
     if (!event.has_value()) continue;

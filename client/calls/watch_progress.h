@@ -5,7 +5,7 @@
 //          ▲                              │
 //          └─ no node retains the events ─┘
 //
-// The state has one event for each hold. It is read in pages of holds, except for a single lock
+// The state has one event for each hold, or else one without a token. It is read in pages of holds, except for a single lock
 // whose holds all fit into its record. Changes during the paging follow as events, which may repeat
 // what a later page has already shown.
 //
@@ -18,7 +18,6 @@
 #include <cstdint>
 #include <deque>
 #include <string>
-#include <vector>
 
 #include <lockd/watch.h>
 #include "protocol/client_messages.h"
@@ -47,34 +46,39 @@ class WatchProgress {
 
   // ---- The events after the state
   [[nodiscard]] pb::WatchRequest EventsRequest(std::chrono::milliseconds wait) const;
-  // Call before OnEvents. If the position is from another cluster, starts over and returns false.
-  [[nodiscard]] bool CheckCluster(ClusterId cluster_id);
   // Queues the events of the reply. Returns false if the caller should try another node, because
   // this node has discarded the next events or is behind the leader.
   [[nodiscard]] bool OnEvents(const pb::WatchReply& reply);
   // Records the leader's commit index. If a later reply has no events and its node has not reached
   // this index, OnEvents returns false, because that node may be cut off from the cluster.
   void OnCommitted(uint64_t index);
+  [[nodiscard]] bool has_reached_committed() const { return after_index_ >= committed_index_; }
+  // Returns true if a poll has succeeded since the state, and the events so far lead to a state that
+  // the cluster has had. That needs all changes up to the last page.
+  [[nodiscard]] bool is_consistent() const {
+    return has_polled_ && after_index_ >= state_index_ && after_events_ == 0;
+  }
 
  private:
   void CollectHolds(const LockRecord& lock);
-  void EmitCollected();
+  void EmitCollected(size_t kept);
   void EndState();
 
   const WatchOptions options_;
   const size_t nodes_;
   std::deque<LockEvent> events_;
-  std::vector<LockEvent> collected_;  // state events that are not in events_ yet
+  std::deque<LockEvent> collected_;  // state events that are not in events_ yet
 
   bool needs_state_;
-  bool has_gap_ = false;         // events were missed before this state
+  bool is_delayed_ = false;      // the watched lock
   bool is_state_begun_ = false;  // an event with `starts_over` has been emitted
   uint64_t cursor_ = 0;          // of the next page
   bool is_paging_ = false;       // the watched lock has more holds than its record lists
 
   uint64_t after_index_;
-  ClusterId expected_cluster_;  // zero if there is none, or once it has been checked
-  uint32_t after_events_ = 0;   // the events of the next entry that were already received
+  uint64_t state_index_ = 0;  // of the last page
+  bool has_polled_ = false;
+  uint32_t after_events_ = 0;  // the events of the next entry that were already received
   uint64_t committed_index_ = 0;
   size_t nodes_without_ = 0;  // consecutive nodes that no longer had the next events
 };

@@ -87,6 +87,9 @@ void HeldLocks::ShowLostAndWanted(const client::SessionActions& actions) {
     if (hold == nullptr || !hold->wanted.stop_possible()) continue;
     hold->is_wanted.store(true, std::memory_order_release);
     loop_.RequestStop(hold->wanted);
+    const auto observed = observers_.find(wanted);
+    if (observed == observers_.end()) continue;
+    for (const std::shared_ptr<HoldObserver>& observer : observed->second) observer->OnWanted();
   }
 }
 

@@ -23,6 +23,8 @@ class HoldObserver {
  public:
   virtual ~HoldObserver() = default;
   virtual void OnState(SessionState state) = 0;
+  // The hold blocks another request (AcquireOptions::wants_notice).
+  virtual void OnWanted() {}
   // Returns true if the observer needs no further calls.
   [[nodiscard]] virtual bool is_over() = 0;
   // Ends the pending call that this observer serves, if any.

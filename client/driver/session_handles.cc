@@ -118,7 +118,8 @@ void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
   }
   SessionCore& core = *hold->session->core();
   if (was_lost) WarnOfLoss(*core.loop().warnings, *hold);  // The loop may not have seen it yet.
-  if (was_lost && done) {  // The release of a revoked hold only confirms the loss.
+  hold->is_loss_logged = true;  // A second release of this hold is no loss.
+  if (was_lost && done) {       // The release of a revoked hold only confirms the loss.
     done = [report = std::move(done)](ReleaseStatus status) mutable {
       report(status == ReleaseStatus::kReleased ? ReleaseStatus::kNotHeld : status);
     };

@@ -79,7 +79,8 @@ MutexSessions::MutexSessions(BlockingClient& client)
     : MutexSessions(client, Internals::SourceOf(client.async())) {}
 
 MutexSessions::MutexSessions(BlockingClient& client, SessionOptions options)
-    : MutexSessions(client, NewSource(client, std::move(options))) {}
+    : MutexSessions(client, std::make_shared<SessionSource>(Internals::SharedOf(client.async()),
+                                                            std::move(options))) {}
 
 MutexSessions::MutexSessions(BlockingClient& client, std::shared_ptr<SessionSource> source)
     : loop_(Internals::LoopOf(client)),

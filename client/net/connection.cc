@@ -284,7 +284,7 @@ bool Connection::IsResumable() {
     DialCredentials now{.address = credentials_.address};
     if (!loop_.tls->Choose(&now).ok() || now.used != credentials_.used) return false;
   }
-  if (!socket_.has_value()) return true;
+  if (!socket_.has_value()) return wire_ != nullptr;
   error_code error;
   socket_->ReadSome(asio::buffer(read_buffer_), error);
   return error == asio::error::would_block;

@@ -50,6 +50,8 @@ Json ToJson(const LockEvent& event) {
                                              static_cast<int64_t>(event.permits))},
                     {"ends_entry", event.ends_entry},
                     {"starts_over", event.starts_over}});
+  if (event.kind == LockEventKind::kState)
+    json["status"] = has_owner ? "held" : event.is_delayed ? "delayed" : "free";
   if (!event.cluster_id.is_zero())
     json["position"] = absl::StrCat(event.index, "@", event.cluster_id);
   return json;

@@ -143,9 +143,10 @@ struct LockEvent {
   int64_t timestamp = 0;                // kState: wall-clock ms of the grant, for people
   // kState: the first one. What was known of the locks before is out of date.
   bool starts_over = false;
-  // The last event of its log entry: a watch that begins after `index` misses nothing.
+  // The last event of its log entry, or of a state: a watch that begins after `index` misses nothing.
   bool ends_entry = false;
-  ClusterId cluster_id{};  // in whose log `index` counts; set only by a Watch
+  ClusterId cluster_id{};   // in whose log `index` counts; set only by a Watch
+  bool is_delayed = false;  // kState without a token: a delay blocks the watched name
 };
 
 struct SessionRecord {

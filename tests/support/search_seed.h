@@ -6,11 +6,15 @@
 
 namespace lockd {
 
+inline uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
+  const char* const text = std::getenv(name);
+  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
+}
+
 // Returns the first seed of a slow random search: `base` plus the variable SEARCH_SEED, which the
 // release check sets to a new value for each round.
 inline uint64_t FirstSeed(uint64_t base) {
-  const char* const offset = std::getenv("SEARCH_SEED");
-  return base + (offset == nullptr ? 0 : std::strtoull(offset, nullptr, 10));
+  return base + NumberFromEnvironment("SEARCH_SEED", 0);
 }
 
 }  // namespace lockd

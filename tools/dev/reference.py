@@ -42,9 +42,7 @@ NODE_BOUNDS = [
     ("server/node/types.h", "sessions_per_connection_max", "Sessions per connection."),
     ("server/node/types.h", "pending_reads_max", "Waiting reads per node, and separately deferred reads."),
     ("server/node/clients/history/watches.h", "watches_max", "Watches per node."),
-    ("server/node/clients/history/watches.h", "watches_of_connection_max", "Watches per connection."),
     ("server/node/clients/history/watches.h", "prefix_lengths_max", "Distinct lengths of watched prefixes per node."),
-    ("server/node/clients/history/watches.h", "prefix_lengths_of_connection_max", "The same per connection."),
 ]
 
 

@@ -4,8 +4,8 @@
 //     while (lead.held()) co_await Compact(lead.token());
 //   }
 //
-//   const lockd::ElectionOptions options{.value = "10.0.0.1:5432"};
-//   absl::Status ended = co_await lockd::RunElection(client, "db/primary", options, Lead);
+//   const lockd::ElectionOptions options{.value = "10.0.0.1:8080"};
+//   absl::Status ended = co_await lockd::RunElection(client, "reports/scheduler", options, Lead);
 //
 // It waits until this process is elected, and then runs `task`. If the leadership is lost, it
 // cancels the task, waits for its end, and campaigns again. If that task fails,

@@ -21,6 +21,7 @@
 #include <chrono>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <type_traits>
 #include <utility>
 
@@ -47,6 +48,10 @@ concept NotDuration = !requires(const T& value) {
 
 template <typename T, typename Options>
 concept TokenInPlaceOf = NotDuration<T> && !std::is_convertible_v<T, Options>;
+
+// Keeps the stop token of a blocking call from being taken for a completion token.
+template <typename T>
+concept NotStopToken = !std::is_convertible_v<T, std::stop_token>;
 
 // Determines where a handler runs if it has no executor of its own.
 struct CompletionContext {

@@ -2,7 +2,7 @@
 // async_election.h has the same election for coroutines.
 //
 //   lockd::BlockingClient client({.endpoints = {"node-a:7420", "node-b:7420", "node-c:7420"}});
-//   lockd::LeaderElection election(client, "db/primary", {.value = "10.0.0.1:5432"});
+//   lockd::LeaderElection election(client, "reports/scheduler", {.value = "10.0.0.1:8080"});
 //
 //   std::jthread candidate([&](const std::stop_token& stop) {
 //     const auto step = [&](const lockd::DistributedLock& lead, const std::stop_token& over) {
@@ -18,14 +18,15 @@
 //
 // An election is an ordinary lock with the given name, and the leader is its exclusive holder. Candidates
 // are elected in order of arrival. `lockctl elect` and `lockctl observe` take part in the same
-// election.
+// election. It knows nothing about the candidates' data, so a replica that lags behind can win.
 //
 // Run checks the lock before each step (run_while_held.h), so a paused leader starts no step after
 // its deadline. If the process is paused within a step, only the resource can reject its late
 // writes, so send the fencing token with every write (fence_gate.h).
 //
-// Each campaign opens a new session at the client's endpoints, so an election can continue in a
-// cluster that was restored from a backup. To prevent that, set SessionOptions::cluster_id.
+// An election uses the client's own session, unless it has other session options. After a loss, it
+// can continue in a cluster that was restored from a backup. To prevent that, set
+// SessionOptions::cluster_id.
 //
 // The client must outlive the election.
 //
@@ -102,7 +103,7 @@ class LeaderElection {
       ReadOptions options, const std::stop_token& stop) const;
 
  private:
-  // Lasts from the election to the resignation or loss. Each term has its own session.
+  // Lasts from the election to the resignation or loss.
   struct Term {
     BlockingSession session;
     DistributedLock lead;

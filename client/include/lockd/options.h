@@ -41,7 +41,7 @@ struct TlsOptions {
   std::string token_file{};
 };
 
-// For mutexes, elections and scheduled jobs, an option that is not set is taken from
+// For mutexes, elections, scheduled jobs and shards, an option that is not set is taken from
 // ClientOptions::session. If it is not set there either, or in OpenSession, the default applies. An
 // empty `owner_id` and a zero `cluster_id` are not set.
 struct SessionOptions {
@@ -67,6 +67,8 @@ struct SessionOptions {
   // Has no effect. The next holder of a revoked lock always waits until this one is released or
   // destroyed, for at most the TTL.
   bool confirms_revocation_at_release = false;
+
+  friend bool operator==(const SessionOptions&, const SessionOptions&) = default;
 };
 
 struct ClientOptions {
@@ -96,7 +98,8 @@ struct ClientOptions {
   // If set, it receives this client's warnings instead of stderr. It runs where completion handlers run by
   // default, or inside the call that has caused the warning, and so perhaps in several threads.
   std::function<void(const std::string& text)> on_warning{};
-  // The client's own session, which its Acquire and the mutexes without options use.
+  // The client's own session. Its Acquire uses it, and so do mutexes, elections, scheduled jobs and
+  // shards that have no session options of their own.
   SessionOptions session{};
 };
 

@@ -6,9 +6,12 @@
 //     ...
 //   }
 //
-// The stream starts with the current state, as one event for each hold, and continues with the
-// changes. If a watched name is free, its state is one event without a token. Each change arrives
+// The stream starts with the current state, and continues with the changes. Each change arrives
 // once, in the order of the cluster's log. If a node fails, the watch resumes at another node.
+//
+// A state has one event for each hold, or one event without a token if there is none. Its first
+// event has `starts_over`, and its last has `ends_entry`. LockView (lock_view.h) turns the stream
+// into a table.
 //
 // In the state, a watch of one name lists the oldest hold first; a watch of a prefix has no order.
 // A large state is read in several steps, so the first changes may already be part of it: a grant
@@ -17,14 +20,15 @@
 // The nodes keep about the last 100,000 events. If a watch falls further behind, or `after_index`
 // is older than that, the stream starts again with the current state.
 //
-// A watch stays with the cluster that it reached first. If a new cluster replaces that one, Next
-// fails with Unavailable, and the program needs a new watch.
+// If a new cluster replaces the watched one, as after a restore, Next first fails with Unavailable. The
+// stream then starts again with the current state, and its events have the new `cluster_id`.
 //
 // To resume in another process, store `index` and `cluster_id` of an event with `ends_entry`, and
 // pass them as `after_index` and `after_cluster_id`. If the watch then reaches another cluster,
 // such as a restored one, it starts with the current state.
 //
-// A watch needs no session. Programs without an event loop use BlockingClient::Watch.
+// A watch needs no session, and the watches of a client share their connections.
+// Programs without an event loop use BlockingClient::Watch.
 //
 // Threading: any, but only one Next at a time. Handlers run as session.h describes.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_WATCH_H_

@@ -68,11 +68,6 @@ bool EndpointErrors::AreAllPermanent(const std::vector<std::string>& addresses,
   });
 }
 
-bool EndpointErrors::HasOtherCluster() const {
-  return std::ranges::any_of(
-      errors_, [](const Entry& entry) { return entry.permanence == Permanence::kOtherCluster; });
-}
-
 std::string EndpointErrors::ToString() const {
   std::string text;
   for (auto entry = errors_.begin(); entry != errors_.end(); ++entry) {

@@ -70,8 +70,6 @@ class EndpointErrors {
   // Returns true if the last error of each of these addresses is of this kind.
   [[nodiscard]] bool AreAllPermanent(const std::vector<std::string>& addresses,
                                      Permanence kind = Permanence::kPermanent) const;
-  // Returns true if any address has last led to another cluster.
-  [[nodiscard]] bool HasOtherCluster() const;
   // Lists the errors, and groups addresses with the same one. Returns "" if there are none.
   [[nodiscard]] std::string ToString() const;
   // Returns "WHAT: ADDRESS: error; ...", or only `what` if there are no errors.

@@ -440,6 +440,7 @@ TEST_F(AsyncAcquire, AnElectionCancelsItsTaskAtALossAndCampaignsAgain) {
   cancel_.emit(asio::cancellation_type::terminal);
   ASSERT_TRUE(cluster_.AdvanceUntil([&] { return ended_.has_value(); }, 1s));
   EXPECT_TRUE(ended_->ok() && error_ == nullptr) << *ended_;
+  cluster_.Advance(1s);
   EXPECT_EQ(CountSessions(), 0u);
 }
 
@@ -468,6 +469,7 @@ TEST_F(AsyncAcquire, AnElectionResignsAndRethrowsIfItsTaskFails) {
   });
   ASSERT_TRUE(cluster_.AdvanceUntil([&] { return ended_.has_value(); }, 1min));
   EXPECT_THROW(std::rethrow_exception(error_), std::range_error);
+  cluster_.Advance(1s);
   EXPECT_EQ(CountSessions(), 0u);
 }
 

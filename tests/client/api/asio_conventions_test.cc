@@ -189,8 +189,8 @@ TEST_P(AsioClient, ATimerRunsInSimulatedTime) {
 
 TEST_P(AsioClient, CloseCancelsPendingAndLaterCalls) {
   const AcquireResult blocker = rival_.Acquire("a");
-  const Watch watch = client().Watch({.prefix = "none/"});
-  const Watch idle = client().Watch({.prefix = "none/"});
+  const Watch watch = client().Watch({.prefix = "none/", .after_index = 1});
+  const Watch idle = client().Watch({.prefix = "none/", .after_index = 1});
   EXPECT_FALSE(Finish(idle.Next(10ms, asio::use_future)).ok());
   auto wait = client().Acquire("a", asio::use_future);
   auto in_session =
@@ -273,7 +273,7 @@ asio::awaitable<void> CancelAfterTimeouts(Client& client) {
   const auto session = co_await client.OpenSession(asio::cancel_after(1h));
   const AcquireResult in_session = co_await session->Acquire("a", 1h, asio::cancel_after(10ms));
   EXPECT_EQ(in_session.status, AcquireStatus::kCancelled);
-  const Watch watch = client.Watch({.prefix = "none/"});
+  const Watch watch = client.Watch({.prefix = "none/", .after_index = 1});
   const auto event = co_await watch.Next(asio::cancel_after(10ms));
   EXPECT_TRUE(absl::IsCancelled(event.status()));
   const absl::Status closed = co_await client.Close(asio::cancel_after(10ms));

@@ -70,7 +70,7 @@ TEST_F(GuardedWork, AnElectionWarnsOfAnUnconfirmedResignation) {
     return false;
   };
   EXPECT_TRUE(LeaderElection(*client_, "a").Run(1s, step).ok());
-  EXPECT_EQ(errors.Count("cannot leave the election"), 1U);
+  EXPECT_EQ(errors.Count("did not confirm the release"), 1U);
 }
 
 TEST_F(GuardedWork, TheEndOfAClientWarnsOnlyOfAnUnconfirmedRelease) {

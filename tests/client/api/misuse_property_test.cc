@@ -13,7 +13,6 @@
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 #include <cstdio>
-#include <cstdlib>
 #include <functional>
 #include <list>
 #include <memory>
@@ -32,6 +31,7 @@
 #include <lockd/testing/fake_cluster.h>
 #include "protocol/base/random.h"
 #include "tests/client/api/section_oracle.h"
+#include "tests/support/search_seed.h"
 
 namespace lockd {
 namespace {
@@ -403,11 +403,6 @@ class RandomProgram {
   const bool uses_plain_locks_ = Draw(2) == 0;
   std::vector<std::shared_ptr<TestMutex>> mutexes_{1 + Draw(3)};
 };
-
-uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
-  const char* const text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
 
 TEST(Misuse, RandomProgramsNeverRunWithoutTheirLock) {
   const uint64_t first = NumberFromEnvironment("LOCKD_FIRST_SEED", 1);

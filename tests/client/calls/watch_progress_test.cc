@@ -159,7 +159,7 @@ TEST(WatchProgress, DropsCollectedHoldsWhenThePagingRestarts) {
 
 TEST(WatchProgress, AListThatIsReadAnewSaysSo) {
   WatchProgress watch({.prefix = ""}, 1);
-  watch.OnPage(PageOf(40, {"a"}, 9));
+  watch.OnPage(PageOf(40, {"a", "c"}, 9));
   watch.StartOver();
   EXPECT_EQ(watch.PageRequest().cursor(), 0u);
   watch.OnPage(PageOf(41, {"b"}));
@@ -200,11 +200,22 @@ TEST(WatchProgress, GoesOnWithoutAGapWhenOneNodeHasWhatFollows) {
   EXPECT_FALSE(watch.needs_state());
 }
 
-TEST(WatchProgress, NothingHeldAtTheStartIsNoNews) {
+TEST(WatchProgress, AnEmptyStateHasAnEventToo) {
   WatchProgress watch({.prefix = "x"}, 1);
   watch.OnPage(PageOf(40, {}));
-  EXPECT_FALSE(watch.has_event());
-  EXPECT_FALSE(watch.needs_state());
+  EXPECT_THAT(TakeAll(&watch), ElementsAre("state @40 over."));
+}
+
+TEST(WatchProgress, AStateEndsWithAMarkedEventEvenIfItsLastPageIsEmpty) {
+  WatchProgress watch({.prefix = "x"}, 1);
+  watch.OnPage(PageOf(40, {"xa", "xb"}, 9));
+  EXPECT_THAT(TakeAll(&watch), ElementsAre("state xa@40 over"));
+  watch.OnPage(PageOf(45, {}));
+  EXPECT_THAT(TakeAll(&watch), ElementsAre("state xb@40."));
+  EXPECT_TRUE(watch.OnEvents(EventsAt({}, 44)));
+  EXPECT_FALSE(watch.is_consistent());
+  EXPECT_TRUE(watch.OnEvents(EventsAt({}, 45)));
+  EXPECT_TRUE(watch.is_consistent());
 }
 
 TEST(WatchProgress, LeavesANodeThatIsCutOff) {

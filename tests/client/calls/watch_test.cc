@@ -60,6 +60,7 @@ class WatchServer {
   uint64_t cluster_id = 1;
   bool is_down = false;        // If set, the node closes new connections.
   bool is_cut_off = false;     // If set, the node knows no leader, and has no events.
+  bool is_stopped = false;     // If set, the node does not even report its status.
   std::string leader_address;  // If set, the node is a follower, and its hello names this leader.
   std::vector<uint64_t> wanted_cluster_ids;  // from the hellos of the clients
   int refused = 0;                           // connections
@@ -145,6 +146,7 @@ class WatchServer {
         events.pop_front();
         return true;
       case Opcode::kStatus: {
+        if (is_stopped) return false;
         pb::StatusReply status;
         status.set_leader_id(is_cut_off ? 0 : 1);
         AppendFrame(*answers, header, status);
@@ -256,8 +258,9 @@ TEST(Watch, LeavesANodeThatIsStoppedOrCutOff) {
     WatchServer& second = one.events.empty() ? two : one;
     second.events = {GrantAt(6)};
     first.is_cut_off = is_cut_off;
+    first.is_stopped = !is_cut_off;
     EXPECT_EQ(NextOf(context, watch, 8s), "6");
-    EXPECT_LT(first.watched.back().wait_ms(), 1'000u);
+    EXPECT_GT(second.watched.back().wait_ms(), 0u) << "it left before the poll was over";
   }
 }
 
@@ -467,7 +470,7 @@ TEST_F(OtherCluster, DoesNotSupplyTheInitialStateOfAWatch) {
 }
 
 // An index in the log of one cluster means nothing in another.
-TEST(Watch, StaysWithItsClusterWhenTheEndpointLeadsToAnother) {
+TEST(Watch, FailsAndThenStartsOverWhenTheEndpointLeadsToAnotherCluster) {
   asio::io_context context;
   WatchServer node(context);
   node.lock = LockAt(40, 7);
@@ -478,8 +481,8 @@ TEST(Watch, StaysWithItsClusterWhenTheEndpointLeadsToAnother) {
   node.cluster_id = 2;
   EXPECT_EQ(NextOf(context, watch), "UNAVAILABLE");
   EXPECT_TRUE(node.watched.empty());
-  // A new watch has no position yet, and uses the cluster that it finds.
-  EXPECT_EQ(NextOf(context, client.Watch({.name = "a"})), "7");
+  node.lock = LockAt(50, 9);
+  EXPECT_EQ(NextOf(context, watch), "9");
 }
 
 // With one endpoint, neither open knows a cluster when it starts.

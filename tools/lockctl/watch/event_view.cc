@@ -55,7 +55,7 @@ std::string ToText(const LockEvent& event, const cli::Screen& screen) {
   std::string text = absl::StrCat(event.index, " ");
   if (event.lock_id.empty()) return absl::StrCat(text, "no lock is held\n");
   absl::StrAppend(&text, cli::Shown(event.lock_id, screen), ": ");
-  if (IsFree(event)) return absl::StrCat(text, "free\n");
+  if (IsFree(event)) return absl::StrCat(text, event.is_delayed ? "delayed\n" : "free\n");
   const std::string owner = ShownOwner(event.owner_id, event.session_id, screen);
   return absl::StrCat(text, WhatHappened(event, owner), Details(event, screen), "\n");
 }

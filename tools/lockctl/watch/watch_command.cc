@@ -44,19 +44,20 @@ constexpr char kWatchAbout[] =
     "  lockctl watch                           watch all locks\n"
     "  lockctl watch orders/17                 watch one lock\n"
     "  lockctl watch --prefix orders/ --json   watch a prefix, and print JSON\n\n"
-    "The output begins with the current state: a `state` event for each hold, and one for NAME "
-    "even if it is free. Every line begins with the log index of its event. To resume later "
+    "The output begins with the current state: a `state` event for each hold, or one without "
+    "a token if there is none. Every line begins with the log index of its event. To resume later "
     "without a gap, pass that index to --from. The nodes keep about 100,000 events. If the watch "
     "needs older ones, it restarts with the current state and reports that on stderr.\n\n"
     "With --json, `starts_over` is true for the first event of such a state: discard what you knew "
-    "about the locks before it. `ends_entry` is true for the last event of a log entry. Resume "
+    "about the locks before it. `ends_entry` is true for the last event of a state or of a log "
+    "entry. Resume "
     "only from such an event, and prefer its `position` to its index: it names the cluster, so a "
     "restore counts as a gap.\n\n"
     "If the cluster becomes unavailable, lockctl reports that on stderr and keeps trying.";
 constexpr char kObserveAbout[] =
     "Prints the leader of an election, and another line whenever the leader or its value changes, "
     "until it is stopped.\n\n"
-    "  lockctl observe db/primary\n\n"
+    "  lockctl observe reports/scheduler\n\n"
     "If the cluster becomes unavailable, lockctl reports that on stderr and keeps trying.";
 constexpr char kFollowStatuses[] =
     "Exit status:\n"
@@ -139,6 +140,11 @@ class EventStream {
   void OnEvent(const LockEvent& event) {
     has_answer_ = true;
     outage_ = absl::OkStatus();
+    const ClusterId before = std::exchange(cluster_id_, event.cluster_id);
+    if (!before.is_zero() && before != cluster_id_) {
+      std::cerr << "lockctl: cluster " << cluster_id_ << " has replaced cluster " << before
+                << ", as after a restore; its state follows\n";
+    }
     unwritten_ = show_(event);
     WriteOut();
   }
@@ -209,6 +215,7 @@ class EventStream {
   boost::asio::steady_timer room_timer_{context_};
   std::string unwritten_;  // The rest of the last event's line.
   bool has_answer_ = false;
+  ClusterId cluster_id_;  // of the last event
   absl::Status outage_;  // the last error while the cluster is unavailable, otherwise OK
   int exit_status_ = kExitOk;
 };

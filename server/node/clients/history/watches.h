@@ -29,6 +29,7 @@
 #include "absl/strings/string_view.h"
 #include "consensus/raft/types.h"
 #include "protocol/base/time.h"
+#include "protocol/limits.h"
 #include "protocol/lock.pb.h"
 #include "server/node/clients/history/change_history.h"
 #include "server/node/clients/requests/pending_requests.h"
@@ -82,11 +83,11 @@ class WatchIndex {
 
 struct WatchLimits {
   size_t watches_max = 16'384;
-  size_t watches_of_connection_max = 1'024;
+  size_t watches_of_connection_max = kWatchesPerConnectionMax;
   // Each distinct prefix length adds a lookup to every lock change. The limit per connection keeps
   // one client from using up all the lengths that the node allows.
   size_t prefix_lengths_max = 64;
-  size_t prefix_lengths_of_connection_max = 16;
+  size_t prefix_lengths_of_connection_max = kWatchPrefixLengthsPerConnectionMax;
   // The budget of one loop iteration: bytes of changes read, plus bytes of replies.
   size_t turn_bytes_max = 512 * 1024;
 };

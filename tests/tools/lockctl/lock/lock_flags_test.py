@@ -1,5 +1,6 @@
 """The flags, messages and views of lockctl lock and elect. Tests that depend on timeouts are in lock_timing_test.py."""
 import configparser
+import contextlib
 import json
 import re
 import shlex
@@ -8,6 +9,7 @@ import signal
 import subprocess
 from pathlib import Path
 
+import lockd
 from lockctl_runs import HOLD, STEADY, LockctlTest, run_side_by_side
 from nodes import BIN, eventually, free_address
 
@@ -252,6 +254,25 @@ class LockFlagsTest(LockctlTest):
                 lines = self.start("watch", target, "--json").expect('"value_text":"second"').out.splitlines()
                 self.assertEqual([(each["event"], each["value"], each["starts_over"]) for each in map(json.loads, lines)],
                                  [("state", "first", True), ("state", "second", False)])
+
+    def test_watch_shows_a_state_without_holds(self) -> None:
+        self.cluster.ask("lock", "deploy", "--at-least=8h", "--", "true")
+        for target, text, status in (("deploy", "deploy: delayed", "delayed"), ("other", "other: free", "free"),
+                                     ("--prefix=empty/", "no lock is held", "free")):
+            with self.subTest(target):
+                self.start("watch", target).expect(f" {text}\n")
+                state = json.loads(self.start("watch", target, "--json").expect("\n").out)
+                self.assertEqual([state[key] for key in ("event", "token", "status", "starts_over", "ends_entry")],
+                                 ["state", None, status, True, True])
+
+    def test_a_list_has_the_values_however_large_they_are(self) -> None:
+        with lockd.Client(self.cluster.endpoints) as client, contextlib.ExitStack() as holds:
+            values = {f"{number:03}".ljust(1024, "n"): f"{number:03}".ljust(4096, "v") for number in range(40)}
+            for name, value in values.items():
+                holds.enter_context(client.lock(name, value=value.encode()))
+            listed = json.loads(self.cluster.ask("list", "--json"))
+            self.assertEqual({lock["lock_id"]: lock["holders"][0]["value"] for lock in listed}, values)
+            self.assertEqual({lock.name: lock.holders[0].value.decode() for lock in client.list("0")}, values)
 
     def test_watch_marks_a_restart_of_the_stream(self) -> None:
         self.hold("a")

@@ -136,6 +136,15 @@ class SnapshotTest(LockctlTest):
         for position in ("1@", "@1", "1@0", "0@1", "1@2@3"):
             self.fails(f"lockctl watch --from {position}", 2, "is not INDEX@CLUSTER")
 
+    def test_a_running_watch_follows_a_restore(self):
+        self.shell(f"{SAVE} backup")
+        self.hold("a")
+        watch = self.start("watch", "a", "--json", "--timeout=1s").expect('"status":"held"')
+        self.cluster.restore(0, "backup")
+        before, *_, after = map(json.loads, watch.expect('"status":"free"').out.splitlines())
+        self.assertTrue(after["starts_over"])
+        self.assertNotEqual(*(event["position"].split("@")[1] for event in (before, after)))
+
     def test_a_slow_reader_of_a_non_blocking_pipe_gets_everything(self):
         for holder in range(10):
             self.hold(*(f"{holder}/{number}/".ljust(1000, "x") for number in range(10)))

@@ -36,11 +36,11 @@ class WatchOutageTest(unittest.TestCase):
         self.assertIn(text, self.read(stream), self.read("stderr"))
         self.assertIsNone(self.lockctl.poll(), self.read("stderr"))
 
-    def test_a_watch_that_has_printed_nothing_continues(self) -> None:
+    def test_a_watch_without_changes_continues(self) -> None:
         self.follow("watch")
         self.cluster.stop(0)
         self.expect("stderr", "; trying again")
-        self.assertEqual(self.read("stdout"), "")
+        self.assertRegex(self.read("stdout"), r"^\d+ no lock is held\n$")
         self.cluster.start(0)
         self.cluster.ask("lock", "a", "--", "true")
         self.expect("stdout", "a: granted to")
@@ -53,10 +53,10 @@ class WatchOutageTest(unittest.TestCase):
         self.expect("stderr", "connection refused")
         self.assertNotIn("restore", self.read("stderr"))
         other.start(0, f"--client-listen={self.cluster.endpoints[0]}")
-        self.expect("stderr", "this node belongs to cluster")
-        self.expect("stderr", "start a new one after a restore")
+        self.expect("stderr", "has replaced cluster")
         other.stop(0)
         self.cluster.start(0)
+        self.assertTrue(eventually(lambda: self.read("stderr").count("has replaced cluster") == 2))
         self.cluster.ask("lock", "x", "--owner=returned", "--", "true")
         self.expect("stdout", "returned")
 
@@ -69,7 +69,7 @@ class WatchOutageTest(unittest.TestCase):
         other.start(0, f"--client-listen={self.cluster.endpoints[follower]}")
         self.cluster.stop(min(rest - {follower}))
         # lockctl may then exit, because its endpoints belong to two clusters.
-        self.assertTrue(eventually(lambda: "start a new one after a restore" in self.read("stderr")), self.read("stderr"))
+        self.assertTrue(eventually(lambda: "this node belongs to cluster" in self.read("stderr")), self.read("stderr"))
 
 
 unittest.main()
