@@ -19,6 +19,8 @@ lockd_library(lockd_client
           calls/abandon_session.cc calls/call.cc calls/cluster_id_probe.cc calls/lease_calls.cc calls/lock_wait.cc calls/lost_sessions.cc
           calls/node_line.cc calls/node_reader.cc calls/operator_calls.cc calls/principal_calls.cc calls/read_calls.cc calls/session_source.cc
           calls/snapshot_calls.cc calls/unlock_calls.cc calls/watch_core.cc calls/watch_lines.cc calls/watch_progress.cc
+          groups/assignment.cc groups/holder_table.cc groups/lock_view.cc groups/members.cc groups/shard_core.cc
+          groups/shard_set.cc groups/shard_slots.cc groups/view_core.cc
           driver/held_locks.cc driver/session_core.cc driver/session_handles.cc driver/session_links.cc
           driver/session_opening.cc driver/wait_monitor.cc
           mutex/cached_lock.cc mutex/lock_deadline.cc mutex/lock_owners.cc mutex/lockable.cc mutex/locking_thread.cc

@@ -15,6 +15,11 @@ lockd_test(client_cluster_test LABEL scenario EXTRA
   DEPS lockd_c_api lockd_node_env lockd_testing)
 add_dependencies(threaded_tests client_cluster_test)
 
+lockd_test(client_groups_test LABEL scenario EXTRA
+  SOURCES groups/assignment_test.cc groups/holder_table_test.cc groups/lock_view_test.cc groups/shard_set_test.cc
+  DEPS lockd_testing)
+add_dependencies(threaded_tests client_groups_test)
+
 # The job `newest` runs this one too, because Asio's conventions depend on the version of Boost.
 lockd_test(client_asio_test LABEL scenario EXTRA
   SOURCES api/asio_conventions_test.cc api/guarded_work_test.cc testing/spawned_threads_test.cc

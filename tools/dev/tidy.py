@@ -161,6 +161,7 @@ FOLDERS = {
     "client/api/": Folder(("protocol/", PUBLIC, *CLIENT_INTERNALS), CLIENT_LIBRARIES),
     # The mutexes and their rules about threads. The C API has the same rules; nothing else may depend on them.
     "client/mutex/": Folder(("protocol/", PUBLIC, "client/api/", *CLIENT_INTERNALS), CLIENT_LIBRARIES),
+    "client/groups/": Folder(("protocol/", PUBLIC, "client/api/", *CLIENT_INTERNALS), CLIENT_LIBRARIES),
     "client/c/": Folder(
         ("protocol/", PUBLIC, "client/api/", "client/mutex/", "client/net/forks.h", "client/net/uncancellable.h"), ("absl", "posix")
     ),
