@@ -46,6 +46,7 @@ nav:
       - stopping.md
       - C: c.md
       - C++: cpp.md
+      - members-and-shards.md
       - Go: go.md
       - Java: java.md
       - Node.js: javascript.md

@@ -328,13 +328,14 @@ job_workflow() {
 job_measurements() {
   local group bin=build/release/bin
   for group in compare valkey postgresql go java; do tools/install_packages "$group"; done
-  build_programs lockbench-compare compare_test state_bench cached_lock_bench
+  build_programs lockbench-compare compare_test state_bench cached_lock_bench shard_member
   tests release -R "$benchmark_tests"
   $bin/state_bench --benchmark_list_tests
   $bin/cached_lock_bench --benchmark_min_time=0.01
   tests/bench/compare/tests/resume.sh $bin
   tests/bench/compare/tests/profiles.sh $bin
   tests/bench/compare/tests/figures.sh $bin
+  tests/bench/shards/measure.py $bin --rounds=1 --shards=64
   tests/bench/languages/compare.py $bin --rounds=1 --waiters=500 --java-warmup=1
   unshare --net tests/bench/failover/measure.py $bin --kills=1 --case=fast
   unshare --net tests/bench/failover/survivors.py $bin --jobs=5 --failure=kill
