@@ -78,16 +78,25 @@ std::optional<RunOnceResult> WhoCameFirst(BlockingClient& client, const std::str
                        .message = "already running at " + running->owner_id};
 }
 
-// `begin` is when the lock was requested.
-RunOnceResult RunUnder(const BlockingSession& session, const DistributedLock& lock,
-                       BootClock::time_point begin, milliseconds period, const Job& job,
-                       bool until_done) {
-  if (!job(lock)) return {.status = RunOnceStatus::kFailed, .message = "the job failed"};
+RunOnceResult RunIn(const BlockingSession& session, BlockingClient& client, const std::string& name,
+                    milliseconds period, const Job& job, bool until_done,
+                    const std::stop_token& stop) {
+  const AcquireOptions options = until_done ? kRunUntilDone : RunAtMostOnce(period);
+  const BootClock::time_point begin = BootClock::now();
+  AcquireResult turn = session.Acquire(name, options, stop);
+  while (turn.status == AcquireStatus::kBusy) {
+    std::optional<RunOnceResult> first = WhoCameFirst(client, name, stop);
+    if (first.has_value()) return *std::move(first);
+    turn = session.Acquire(name, options, stop);
+  }
+  if (!turn.granted()) return Unavailable(turn.ToStatus());
+
+  if (!job(turn.lock)) return {.status = RunOnceStatus::kFailed, .message = "the job failed"};
   const auto taken = std::chrono::duration_cast<milliseconds>(BootClock::now() - begin);
   // After a loss, another process may already be running the job, so it is not marked as done.
   const bool is_marked = !until_done || taken >= period ||
-                         WriteMarker(session, lock, lock.name(), MarkAsDone(period - taken)).ok();
-  if (!is_marked || !lock.held()) {
+                         WriteMarker(session, turn.lock, name, MarkAsDone(period - taken)).ok();
+  if (!is_marked || !turn.lock.held()) {
     return {.status = RunOnceStatus::kCutOff,
             .message = "the lock was lost before the end of the job"};
   }
@@ -203,24 +212,15 @@ RunOnceResult RunOnceOrStop(BlockingClient& client, const std::string& name, mil
   if (period < milliseconds(1) || period > milliseconds(kAtLeastMsMax)) {
     return Unavailable(absl::InvalidArgumentError("period must be between 1 ms and 31 days"));
   }
-  const AcquireOptions acquire = options.until_done ? kRunUntilDone : RunAtMostOnce(period);
-  const std::shared_ptr<internal::SessionSource> source =
-      internal::SourceFor(client.async(), options.session);
-  for (;;) {
-    const BootClock::time_point begin = BootClock::now();
-    internal::WaitResult turn =
-        internal::WaitForLock(source, LockRequest::For(name, acquire), {}, stop);
-    if (turn.acquired.granted()) {
-      const BlockingSession session = internal::Internals::Blocking(turn.session);
-      RunOnceResult result =
-          RunUnder(session, turn.acquired.lock, begin, period, job, options.until_done);
-      session.Release(std::move(turn.acquired.lock));
-      return result;
-    }
-    if (turn.acquired.status != AcquireStatus::kBusy) return Unavailable(turn.ToStatus());
-    std::optional<RunOnceResult> first = WhoCameFirst(client, name, stop);
-    if (first.has_value()) return *std::move(first);
-  }
+  // The open shows that the cluster replies. In the client's own session, the try could reach a stalled
+  // node, which might grant it for the whole period after this process has given up and exited.
+  SessionOptions of_job = internal::Inherit(
+      options.session, internal::Internals::SharedOf(client.async())->options.session);
+  const absl::StatusOr<BlockingSession> session = client.OpenSessionOrStop(std::move(of_job), stop);
+  if (!session.ok()) return Unavailable(session.status());
+  RunOnceResult result = RunIn(*session, client, name, period, job, options.until_done, stop);
+  session->Close().IgnoreError();  // if this fails, the session expires after its TTL
+  return result;
 }
 
 }  // namespace lockd

@@ -66,6 +66,7 @@ asio::awaitable<absl::Status> NodeReader::Read(Opcode opcode, const MessageLite&
     }
     if (attempt == Attempt::kFinal || options().once || is_cancelled_ || line_->IsMisconfigured())
       break;
+    if (BootClock::now() >= deadline_) break;  // Other readers may still wait on this connection.
     if (attempt == Attempt::kFailed) {
       is_repeated_ = true;
       line_->SearchAgain(generation_, hint_);
@@ -212,6 +213,9 @@ bool NodeReader::FallsBack(absl::string_view denial) {
   const std::shared_ptr<ClientTls>& tls = line_->loop().tls;
   if (tls == nullptr || std::exchange(has_fallen_back_, true)) return false;
   if (tls->HasNewerToken(credentials_)) return true;
+  // A shared connection may be older than this reader's certificate.
+  DialCredentials now{.address = address_};
+  if (!owns_line_ && tls->Choose(&now).ok() && now.used != credentials_.used) return true;
   if (!tls->IsPrincipalUnproven(credentials_)) return false;
   tls->OnDenied(credentials_, denial);
   return true;

@@ -37,19 +37,6 @@ std::chrono::milliseconds SessionSource::operation_timeout() const {
   return client::Saturated(options_.operation_timeout.value_or(kDefaultTimeout));
 }
 
-std::shared_ptr<SessionSource> SessionSource::WithOptions(const SessionOptions& options) {
-  const SessionOptions wanted = Inherit(options, options_);
-  if (wanted == options_) return shared_from_this();
-  // In a forked child, the mutex may be locked for ever.
-  if (shared_->process.IsInherited()) return std::make_shared<SessionSource>(shared_, wanted);
-  const MutexLock lock(&mutex_);
-  if (other_ == nullptr || other_->options_ != wanted) {
-    other_ = std::make_shared<SessionSource>(shared_, wanted);
-    other_->keeps_idle_session_ = false;
-  }
-  return other_;
-}
-
 std::shared_ptr<SessionCore> SessionSource::Find() const {
   std::shared_ptr<SessionCore> session = session_.lock();
   const bool has_ended = session == nullptr || session->validity()->process.IsInherited() ||
@@ -86,7 +73,7 @@ absl::StatusOr<std::shared_ptr<SessionCore>> SessionSource::Adopt(
     const absl::StatusOr<Session>& opened) {
   if (!opened.ok()) return opened.status();
   const std::shared_ptr<SessionCore>& session = Internals::OwnerOf(*opened)->core();
-  session->KeepWhileUnused(keeps_idle_session_ ? kWaitWithoutLimit : kIdleMax);
+  session->KeepWhileUnused(shared_->loop.background != nullptr ? kWaitWithoutLimit : kIdleMax);
   session_ = session;
   has_opened_ = true;
   return session;
@@ -101,6 +88,13 @@ void SessionSource::Forget(SessionCore& session) {
   session.KeepWhileUnused(kTry);
   SessionCore::OnUnowned(session.shared_from_this());
   if (session_.lock().get() == &session) session_.reset();
+}
+
+std::shared_ptr<SessionSource> SourceFor(const Client& client, const SessionOptions& options) {
+  const std::shared_ptr<ClientShared>& shared = Internals::SharedOf(client);
+  const SessionOptions& own = shared->options.session;
+  if (Inherit(options, own) == own) return Internals::SourceOf(client);
+  return std::make_shared<SessionSource>(shared, options);
 }
 
 }  // namespace lockd::internal

@@ -19,7 +19,6 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "client/calls/client_shared.h"
-#include "protocol/base/mutex.h"
 
 namespace lockd::internal {
 
@@ -29,8 +28,7 @@ namespace lockd::internal {
 class SessionSource : public std::enable_shared_from_this<SessionSource> {
  public:
   // The session of an asynchronous client keeps its io_context running, so it is closed when it has
-  // been unused for this long, as is that of WithOptions. Otherwise it stays open for as long as the
-  // source exists.
+  // been unused for this long. That of a BlockingClient stays open for as long as the source exists.
   static constexpr std::chrono::milliseconds kIdleMax{1'000};
 
   struct Opened {
@@ -47,11 +45,6 @@ class SessionSource : public std::enable_shared_from_this<SessionSource> {
   [[nodiscard]] const std::shared_ptr<ClientShared>& shared() const { return shared_; }
   [[nodiscard]] std::chrono::milliseconds operation_timeout() const;
   [[nodiscard]] bool has_opened() const { return has_opened_; }
-
-  // Returns this source if it has these options after Inherit, and otherwise a second one, which
-  // the next call with the same options gets again. Any thread may call it.
-  [[nodiscard]] std::shared_ptr<SessionSource> WithOptions(const SessionOptions& options)
-      ABSL_LOCKS_EXCLUDED(mutex_);
 
   // Returns the current session, or null if it is known to have ended.
   [[nodiscard]] std::shared_ptr<SessionCore> Find() const;
@@ -76,19 +69,11 @@ class SessionSource : public std::enable_shared_from_this<SessionSource> {
   std::weak_ptr<std::vector<OnOpened>> waiting_;
   std::weak_ptr<CallCancellation> open_;
   boost::asio::cancellation_signal cancel_open_;
-  bool keeps_idle_session_ = shared_->loop.background != nullptr;
-
-  Mutex mutex_;
-  std::shared_ptr<SessionSource> other_ ABSL_GUARDED_BY(mutex_);
 };
 
-// Returns the source for an election, a scheduled job or a ShardSet. A session that is already open
-// saves it a handshake.
-[[nodiscard]] inline std::shared_ptr<SessionSource> SourceFor(const Client& client,
-                                                              const SessionOptions& options) {
-  (void)Internals::SharedOf(client);  // aborts if the client was moved from
-  return Internals::SourceOf(client)->WithOptions(options);
-}
+// Returns the source of the client's own session if that has these options, and otherwise a new one.
+[[nodiscard]] std::shared_ptr<SessionSource> SourceFor(const Client& client,
+                                                       const SessionOptions& options);
 
 }  // namespace lockd::internal
 

@@ -19,10 +19,10 @@ using std::chrono::milliseconds;
 
 // ---- The core
 
-WatchCore::WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options, bool tracks_age)
+WatchCore::WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options, bool is_view)
     : shared_(std::move(shared)),
       options_(std::move(options)),
-      tracks_age_(tracks_age),
+      is_view_(is_view),
       progress_(options_, shared_->options.endpoints.size()),
       cluster_id_(options_.after_index == 0 ? ClusterId() : options_.after_cluster_id) {}
 
@@ -68,7 +68,9 @@ asio::awaitable<absl::Status> WatchCore::Step(milliseconds wait,
   }
   cancellation->Detach();
   if (leader_ != nullptr && !progress_.needs_state()) {
-    if (status.ok() && shared_->CheckOpen().ok()) leader_->KeepConnection();
+    // For a lone watch, a second place under quota.connections would cost more than its few dials.
+    const bool is_worth_keeping = is_view_ || shared_->watches.size() > 1;
+    if (status.ok() && is_worth_keeping && shared_->CheckOpen().ok()) leader_->KeepConnection();
     leader_ = nullptr;
   }
   if (absl::IsUnavailable(status)) takes_any_cluster_ = true;
@@ -168,7 +170,7 @@ asio::awaitable<absl::Status> WatchCore::ReadPage(Reader leader) {
 asio::awaitable<absl::Status> WatchCore::Poll(milliseconds wait,
                                               std::shared_ptr<CallCancellation> cancellation) {
   const Reader node = Node(*cancellation);
-  const milliseconds interval = tracks_age_ ? kAgeInterval : kConfirmInterval;
+  const milliseconds interval = is_view_ ? kAgeInterval : kConfirmInterval;
   if (confirm_at_ == Clock::time_point()) confirm_at_ = line_->NextTick(interval);
   wait = std::min(wait, std::chrono::ceil<milliseconds>(confirm_at_ - Clock::now()));
   if (!progress_.has_reached_committed()) wait = std::min(wait, client::WatchLine::kCheckInterval);
@@ -181,7 +183,7 @@ asio::awaitable<absl::Status> WatchCore::Poll(milliseconds wait,
   if (!progress_.OnEvents(reply)) node->Reject();
   if (progress_.is_consistent() && progress_.has_reached_committed()) current_at_ = confirmed_at_;
   const bool is_quiet = reply.events().empty() && !reply.is_gone();
-  const bool needs_new_time = tracks_age_ && current_at_ == confirmed_at_;
+  const bool needs_new_time = is_view_ && current_at_ == confirmed_at_;
   if ((!is_quiet && !needs_new_time) || Clock::now() < confirm_at_) co_return status;
   status = co_await Confirm(Leader(*cancellation));
   co_return status;

@@ -28,10 +28,10 @@ class WatchCore : public std::enable_shared_from_this<WatchCore> {
  public:
   // How often a quiet watch compares its node with the leader. No poll waits for longer.
   static constexpr std::chrono::milliseconds kConfirmInterval{10'000};
-  // The same for a watch that tracks current_at(), whether it is quiet or not.
+  // The same for the watch of a view, whether it is quiet or not, because that needs current_at().
   static constexpr std::chrono::milliseconds kAgeInterval{1'000};
 
-  WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options, bool tracks_age = false);
+  WatchCore(std::shared_ptr<ClientShared> shared, WatchOptions options, bool is_view = false);
 
   // Returns the next event, or an error that Watch::Next (watch.h) lists.
   boost::asio::awaitable<absl::StatusOr<LockEvent>> Next(
@@ -66,7 +66,7 @@ class WatchCore : public std::enable_shared_from_this<WatchCore> {
 
   const std::shared_ptr<ClientShared> shared_;
   const WatchOptions options_;
-  const bool tracks_age_;
+  const bool is_view_;
   client::WatchProgress progress_;
   ClusterId cluster_id_;           // in whose log progress_ counts; zero if that is unknown
   bool takes_any_cluster_ = true;  // until a reply, and again after the cluster was unavailable

@@ -1,4 +1,4 @@
-// Runs a function on the loop after a hold was lost, or has become wanted.
+// Runs a function on the loop after the state of a hold has changed, or it has become wanted.
 //
 // Threading: loop only.
 #ifndef LOCKD_CLIENT_GROUPS_HOLD_TRIGGER_H_
@@ -27,7 +27,7 @@ class HoldTrigger final : public HoldObserver {
       : loop_(loop), function_(std::move(function)) {}
 
   void OnState(SessionState state) override {
-    if (state == SessionState::kLost) loop_.Schedule(function_);
+    if (state != SessionState::kClosed) loop_.Schedule(function_);
   }
   void OnWanted() override { loop_.Schedule(function_); }
   [[nodiscard]] bool is_over() override { return false; }

@@ -22,9 +22,8 @@ LockView::LockView(Client& client, LockViewOptions options)
     if (callbacks == nullptr || !changes.ok()) return;
     for (HolderChange& change : *changes) callbacks->Post(std::move(change));
   };
-  core_ = std::make_shared<internal::ViewCore>(Internals::SharedOf(client),
-                                               WatchOptions{.prefix = std::move(options.prefix)},
-                                               /*tracks_age=*/true, report);
+  core_ = std::make_shared<internal::ViewCore>(
+      Internals::SharedOf(client), WatchOptions{.prefix = std::move(options.prefix)}, report);
   if (core_->shared()->process.IsInherited()) return;
   core_->shared()->loop.Post([core = core_] { core->Start(); });
 }

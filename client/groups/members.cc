@@ -4,6 +4,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "client/groups/assignment.h"
 #include "protocol/base/text.h"
 
@@ -28,10 +29,11 @@ absl::Status CheckAgreement(const std::string& lock, const std::vector<LockHolde
                             uint32_t shards) {
   for (const LockHolder& holder : holders) {
     if (absl::StartsWith(holder.value, Head(shards))) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat("this process has ", shards, " shards, but ", QuoteForLog(holder.owner_id),
-                     " holds ", QuoteForLog(lock), " with ", QuoteForLog(holder.value),
-                     "; use the same number, or stop all members before you change it"));
+    const absl::string_view theirs = absl::StripPrefix(holder.value, "shards=");
+    return absl::FailedPreconditionError(absl::StrCat(
+        "this process has ", shards, " shards, but ", QuoteForLog(holder.owner_id), " holds ",
+        QuoteForLog(lock), " with ", QuoteForLog(theirs.substr(0, theirs.find(" "))),
+        "; use the same number, or stop all members before you change it"));
   }
   return absl::OkStatus();
 }

@@ -66,7 +66,9 @@ void ShardCore::Cancel(const std::shared_ptr<void>& run) {
 }
 
 void ShardCore::Stop() {
-  Leave(absl::CancelledError("the ShardSet was destroyed"));
+  const absl::Status destroyed = absl::CancelledError("the ShardSet was destroyed");
+  Leave(destroyed);
+  result_.Update(destroyed);
   EndMembership();
   Finish();
 }
@@ -78,8 +80,8 @@ void ShardCore::Join() {
   is_waiting_ = true;
   LockRequest request{.claims = {{members_lock_, LockMode::kUpdate}},
                       .value = client::MemberValue(options_.shards, options_.address)};
-  StartWait(source_, std::move(request), {.may_change_cluster = true, .trusts_endpoints = true},
-            cancel_wait_.slot(), Later(&ShardCore::OnJoined));
+  StartWait(source_, std::move(request), CampaignTerms(), cancel_wait_.slot(),
+            Later(&ShardCore::OnJoined));
 }
 
 void ShardCore::OnJoined(WaitResult joined) {
@@ -90,13 +92,11 @@ void ShardCore::OnJoined(WaitResult joined) {
   if (!joined.acquired.granted()) return JoinLater(joined.ToStatus());
   membership_ = std::make_shared<const DistributedLock>(std::move(joined.acquired.lock));
   state_ = State::kChecking;
-  HoldTrigger::Add(*membership_, Later(&ShardCore::OnMembershipLost));
+  HoldTrigger::Add(*membership_, Later(&ShardCore::OnMembershipState));
   // A new view starts with a linearizable read, so it has all members that were admitted before.
-  members_ = std::make_shared<ViewCore>(
-      shared(), WatchOptions{.name = members_lock_}, /*tracks_age=*/false,
-      [on_members = Later(&ShardCore::OnMembers)](const auto& changes) {
-        on_members(changes.status());
-      });
+  members_ = std::make_shared<ViewCore>(shared(), WatchOptions{.name = members_lock_},
+                                        [on_members = Later(&ShardCore::OnMembers)](
+                                            const auto& changes) { on_members(changes.status()); });
   members_->Start();
 }
 
@@ -128,10 +128,11 @@ void ShardCore::OnMembers(const absl::Status& status) {
   if (!share.has_others) slots_->GiveUpAll();
 }
 
-void ShardCore::OnMembershipLost() {
-  if (membership_ == nullptr || membership_->held()) return;
-  if (state_ == State::kChecking || state_ == State::kMember) return JoinLater(absl::OkStatus());
-  slots_->GiveUpAll();
+void ShardCore::OnMembershipState() {
+  if (membership_ == nullptr || membership_->state() == SessionState::kHealthy) return;
+  // No next owner will come soon, and the program may still want to finish under its shards.
+  if (state_ == State::kLeaving) return GiveUpAll();
+  if (!membership_->held()) JoinLater(absl::OkStatus());
 }
 
 // The session has already warned of a loss.
@@ -165,7 +166,8 @@ void ShardCore::Leave(const absl::Status& result) {
     SetHoldValue(StateOf(*membership_), client::LeavingValue(options_.shards), {},
                  [](SetValueStatus /*status*/) {});
     slots_->SetShare(membership_, std::vector<bool>(options_.shards));
-    const bool can_hand_over = result.ok() && shared()->CheckOpen().ok();
+    const bool can_hand_over =
+        result.ok() && shared()->CheckOpen().ok() && membership_->state() == SessionState::kHealthy;
     SetTimer(can_hand_over ? source_->operation_timeout() : std::chrono::milliseconds(0),
              &ShardCore::GiveUpAll);
   }
@@ -183,13 +185,17 @@ void ShardCore::FinishIfIdle() {
   EndMembership();
   if (membership == nullptr) return Finish();
   // The session sends this after the releases of the shards.
-  ReleaseHold(StateOf(*membership), /*is_unused=*/false,
-              [weak = weak_from_this()](ReleaseStatus released) {
-                const std::shared_ptr<ShardCore> self = weak.lock();
-                if (self == nullptr) return;
-                WarnIfUnconfirmed(*self->shared(), self->members_lock_, released);
-                self->Finish();
-              });
+  ReleaseHold(
+      StateOf(*membership), /*is_unused=*/false, [weak = weak_from_this()](ReleaseStatus released) {
+        const std::shared_ptr<ShardCore> self = weak.lock();
+        if (self == nullptr) return;
+        if (released != ReleaseStatus::kReleased) {
+          self->result_.Update(absl::UnavailableError(absl::StrCat(
+              "the cluster did not confirm the release of ", QuoteForLog(self->members_lock_),
+              "; the shards may have been lost, or stay blocked until the session expires")));
+        }
+        self->Finish();
+      });
 }
 
 void ShardCore::Finish() {

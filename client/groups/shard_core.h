@@ -57,7 +57,7 @@ class ShardCore : public std::enable_shared_from_this<ShardCore> {
   void Join();
   void OnJoined(WaitResult joined);
   void OnMembers(const absl::Status& status);
-  void OnMembershipLost();
+  void OnMembershipState();
   void JoinLater(const absl::Status& why);
   // Drops the hold of the members' lock, which the shards in use still keep.
   void EndMembership();

@@ -1,5 +1,6 @@
 #include "client/groups/shard_slots.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -9,9 +10,18 @@
 
 namespace lockd::internal {
 
+namespace {
+
+// The next owner then learns how the previous one has ended, as if this grant had not happened.
+void ReleaseUnused(DistributedLock lock) {
+  if (StateOf(lock) != nullptr) ReleaseHold(StateOf(lock), /*is_unused=*/true, nullptr);
+}
+
+}  // namespace
+
 ShardHold::~ShardHold() {
   const std::shared_ptr<SessionOwner> session = StateOf(lock)->session;
-  lock.Reset();
+  is_used ? lock.Reset() : ReleaseUnused(std::move(lock));
   if (session->core()->validity()->process.IsInherited()) return;
   session->core()->loop().Post(std::move(on_dropped));
 }
@@ -29,6 +39,7 @@ ShardSlots::ShardSlots(std::shared_ptr<ClientShared> shared, ShardSetOptions& op
             if (!notice.is_acquired) {
               if (hold.is_announced && on_give_up) on_give_up(Shard(notice.hold));
             } else if (!hold.is_withdrawn && hold.lock.held()) {
+              hold.is_used = true;
               if (on_acquired) on_acquired(Shard(notice.hold));
               hold.is_announced = true;
             }
@@ -36,14 +47,16 @@ ShardSlots::ShardSlots(std::shared_ptr<ClientShared> shared, ShardSetOptions& op
       is_mine_(options.shards),
       slots_(options.shards),
       pause_(shared_->loop.strand),
+      copies_timer_(shared_->loop.strand),
       offered_(options.shards) {}
 
 Shard ShardSlots::Find(uint32_t number) const {
   if (shared_->process.IsInherited()) return {};
   std::shared_ptr<ShardHold> hold;
   if (const MutexLock lock(&mutex_); number < offered_.size()) hold = offered_[number];
-  const bool is_usable = hold != nullptr && hold->is_announced && hold->lock.held();
-  return is_usable ? Shard(std::move(hold)) : Shard();
+  if (hold == nullptr || !hold->is_announced || !hold->lock.held()) return {};
+  hold->is_used = true;
+  return Shard(std::move(hold));
 }
 
 void ShardSlots::SetShare(std::shared_ptr<const DistributedLock> membership,
@@ -96,7 +109,7 @@ void ShardSlots::StartRequest(uint32_t number) {
 void ShardSlots::OnResult(uint32_t number, AcquireResult result) {
   const bool is_cancelled = std::exchange(slots_[number].request, nullptr)->cancellation.requested;
   if (!is_cancelled && result.granted()) return Offer(number, std::move(result.lock));
-  result.lock.Reset();
+  ReleaseUnused(std::move(result.lock));
   if (!is_cancelled) PauseRequests(result.status == AcquireStatus::kLimit ? result.message : "");
   BecomeIdle(number);
   if (result.status == AcquireStatus::kDenied || result.status == AcquireStatus::kInvalid)
@@ -135,7 +148,8 @@ void ShardSlots::Offer(uint32_t number, DistributedLock lock) {
 }
 
 void ShardSlots::Withdraw(uint32_t number) {
-  slots_[number].state = State::kDraining;
+  slots_[number] = {State::kDraining, nullptr, BootClock::now() + kLongWait};
+  if (!awaits_copies_) WarnOfKeptCopies();
   std::shared_ptr<ShardHold> hold;
   {
     const MutexLock guard(&mutex_);
@@ -145,11 +159,41 @@ void ShardSlots::Withdraw(uint32_t number) {
   if (has_callbacks_) callbacks_->Post({std::move(hold), /*is_acquired=*/false});
 }
 
+// Warns of those that are due, and waits for the next.
+void ShardSlots::WarnOfKeptCopies() {
+  const BootClock::time_point now = BootClock::now();
+  BootClock::time_point next = BootClock::time_point::max();
+  std::vector<uint32_t> kept;
+  for (uint32_t number = 0; number < slots_.size(); ++number) {
+    BootClock::time_point& warn_at = slots_[number].warn_at;
+    if (warn_at <= now) {
+      kept.push_back(number);
+      warn_at = BootClock::time_point::max();
+    }
+    next = std::min(next, warn_at);
+  }
+  if (!kept.empty()) {
+    shared_->loop.warnings->WarnUnlessQuiet(absl::StrCat(
+        QuoteForLog(ShardName(prefix_, kept.front())),
+        kept.size() > 1 ? absl::StrCat(" and ", kept.size() - 1, " more") : "",
+        ": a copy of the Shard still exists 10 s after it was given up; destroy it, or "
+        "the shard cannot move"));
+  }
+  awaits_copies_ = next != BootClock::time_point::max();
+  if (!awaits_copies_) return;
+  copies_timer_.expires_at(std::max(next, now + kRetryPause));
+  copies_timer_.async_wait([weak = weak_from_this()](const boost::system::error_code& /*error*/) {
+    if (const std::shared_ptr<ShardSlots> self = weak.lock()) self->WarnOfKeptCopies();
+  });
+}
+
 void ShardSlots::BecomeIdle(uint32_t number) {
-  slots_[number].state = State::kIdle;
+  slots_[number] = {};
   --busy_;
   Update(number);
-  if (is_idle()) listener_.on_idle();
+  if (!is_idle()) return;
+  copies_timer_.cancel();
+  listener_.on_idle();
 }
 
 std::function<void()> ShardSlots::Later(void (ShardSlots::*step)(uint32_t), uint32_t number) {

@@ -44,6 +44,7 @@ struct ShardHold {
   std::function<void()> on_dropped;       // runs on the loop
   std::atomic<bool> is_announced{false};  // `on_acquired` has returned
   std::atomic<bool> is_withdrawn{false};
+  std::atomic<bool> is_used{false};  // the program has received it
 };
 
 class ShardSlots : public std::enable_shared_from_this<ShardSlots> {
@@ -75,6 +76,7 @@ class ShardSlots : public std::enable_shared_from_this<ShardSlots> {
   struct Slot {
     State state = State::kIdle;
     std::shared_ptr<Request> request;
+    BootClock::time_point warn_at = BootClock::time_point::max();  // while it is draining
   };
   struct Notice {
     std::shared_ptr<ShardHold> hold;
@@ -89,6 +91,7 @@ class ShardSlots : public std::enable_shared_from_this<ShardSlots> {
   void Offer(uint32_t number, DistributedLock lock) ABSL_LOCKS_EXCLUDED(mutex_);
   void Withdraw(uint32_t number) ABSL_LOCKS_EXCLUDED(mutex_);
   void BecomeIdle(uint32_t number);
+  void WarnOfKeptCopies();
   void PauseRequests(const std::string& why);
   // Returns a function that calls `step` if this object still exists.
   [[nodiscard]] std::function<void()> Later(void (ShardSlots::*step)(uint32_t), uint32_t number);
@@ -107,6 +110,8 @@ class ShardSlots : public std::enable_shared_from_this<ShardSlots> {
   client::BootTimer pause_;
   bool is_paused_ = false;
   std::string last_warning_;
+  client::BootTimer copies_timer_;
+  bool awaits_copies_ = false;
 
   mutable Mutex mutex_;
   std::vector<std::shared_ptr<ShardHold>> offered_;  // Only the loop writes it, under the mutex.

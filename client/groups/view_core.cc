@@ -27,10 +27,10 @@ struct StepCall : ClusterCall {
 }  // namespace
 
 ViewCore::ViewCore(std::shared_ptr<ClientShared> shared, const WatchOptions& options,
-                   bool tracks_age, Listener listener)
+                   Listener listener)
     : shared_(std::move(shared)),
       subject_(options.name + options.prefix),
-      watch_(std::make_shared<WatchCore>(shared_, options, tracks_age)),
+      watch_(std::make_shared<WatchCore>(shared_, options, /*is_view=*/true)),
       listener_(std::move(listener)),
       pause_(shared_->loop.strand) {}
 

@@ -33,9 +33,7 @@ class ViewCore : public std::enable_shared_from_this<ViewCore> {
   // Receives new changes, or the error of an attempt. It may call Stop.
   using Listener = std::function<void(absl::StatusOr<std::vector<HolderChange>> changes)>;
 
-  // Without `tracks_age`, the view costs less, and age() is meaningless.
-  ViewCore(std::shared_ptr<ClientShared> shared, const WatchOptions& options, bool tracks_age,
-           Listener listener);
+  ViewCore(std::shared_ptr<ClientShared> shared, const WatchOptions& options, Listener listener);
 
   void Start() { Step(); }
   void Stop();

@@ -91,7 +91,7 @@ class ShardsTest(unittest.TestCase):
         self.count(router, 1)
         database = sqlite3.connect(self.cluster.folder / "counts.db", isolation_level=None)
         self.addCleanup(database.close)
-        database.execute("UPDATE counts SET token = token + 1 WHERE key = 'key-0'")
+        database.execute("UPDATE fences SET token = token + 1")
         with socket.create_connection(address.split(":"), TIMEOUT) as service:
             service.sendall(b"key-0\n")
             self.assertEqual(service.recv(100), b"\n")

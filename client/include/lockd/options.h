@@ -98,8 +98,8 @@ struct ClientOptions {
   // If set, it receives this client's warnings instead of stderr. It runs where completion handlers run by
   // default, or inside the call that has caused the warning, and so perhaps in several threads.
   std::function<void(const std::string& text)> on_warning{};
-  // The client's own session. Its Acquire uses it, and so do mutexes, elections, scheduled jobs and
-  // shards that have no session options of their own.
+  // The client's own session. Its Acquire uses it, and so do mutexes, elections, shards and
+  // RunOncePerPeriod if they have no session options of their own.
   SessionOptions session{};
 };
 

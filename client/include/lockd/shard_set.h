@@ -13,7 +13,7 @@
 //
 // When a shard must move, its next owner queues for it. Find then stops returning the shard, and
 // `on_give_up` runs. The lock is released when the last copy of the Shard is destroyed, so work in
-// progress can finish. A copy that is kept blocks only that shard.
+// progress can finish. A copy that is kept blocks only that shard, with a warning after 10 s.
 //
 // If the session is lost, all shards are lost with it, and the process joins again. A process can be
 // paused at any point, so the resource must check the token (fence_gate.h).
@@ -98,16 +98,17 @@ class ShardSet {
   ShardSet(Client& client, ShardSetOptions options);
   ShardSet(BlockingClient& client, ShardSetOptions options)
       : ShardSet(client.async(), std::move(options)) {}
-  // Waits for a callback that is running in another thread. No further one starts. If Run has not
-  // completed, it completes with Cancelled, and the shards are released without waiting for their
-  // next owners.
+  // Waits for a callback that is running in another thread. No further one starts, not even
+  // `on_give_up`. If Run has not completed, it completes with Cancelled, and each shard is released
+  // with its last copy. So work that outlasts a call must keep a copy, and not only the token.
   ~ShardSet();
   ShardSet(const ShardSet&) = delete;
   ShardSet& operator=(const ShardSet&) = delete;
 
   // Joins the group, and keeps this process's share through any outage. After a stop request, it
   // hands the shards over, and returns OK when the program has destroyed all copies of them. It
-  // waits for the next owners for at most the operation timeout.
+  // waits for the next owners for at most the operation timeout, and not in jeopardy. The result is
+  // Unavailable if the cluster does not confirm the release.
   //
   // Returns FailedPrecondition, without taking a shard, if the other members have another number of
   // shards. Returns InvalidArgument, PermissionDenied or FailedPrecondition if it can never succeed,

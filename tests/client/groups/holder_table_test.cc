@@ -19,6 +19,7 @@ using Kind = LockEventKind;
 // Returns texts such as "+7 x", "~7 y" and "-7 y".
 std::vector<std::string> Texts(const std::vector<HolderChange>& changes) {
   std::vector<std::string> texts;
+  texts.reserve(changes.size());
   for (const HolderChange& change : changes) {
     texts.push_back(absl::StrCat(std::string(1, "+~-"[static_cast<int>(change.kind)]),
                                  change.holder.token.value(), " ", change.holder.value));

@@ -222,6 +222,12 @@ TEST_F(ManyWatches, ShareTheirConnectionsAndSendLittleWhileIdle) {
   ExpectAllSee("a");
 }
 
+TEST_F(ManyWatches, ALoneOneKeepsOnlyOneConnection) {
+  Follow({.name = "a"});
+  cluster_.Advance(25s);
+  EXPECT_EQ(network_.Open().size(), 1U);
+}
+
 TEST_F(ManyWatches, MissNothingWhenTheirConnectionBreaksOrGoesSilent) {
   for (int i = 0; i < 20; ++i) Follow({.name = "a"});
   cluster_.Advance(1s);
@@ -269,20 +275,16 @@ TEST_F(Observing, ElectionsAndJobsOfAWarmClientNeedNoConnection) {
     const PeriodOptions period{
         .period = absl::StrCat("2027-01-", day), .keep = 72h, .session = session};
     EXPECT_EQ(RunOncePerPeriod(holder_, "job", period, job).status, PeriodStatus::kRan);
-    EXPECT_EQ(RunOnce(holder_, absl::StrCat("once", day), 1h, job, {.session = session}).status,
-              RunOnceStatus::kDone);
   };
   const DistributedLock warm = Hold(holder_, "warm", "");
-  size_t dials = network_.dials();
+  const size_t dials = network_.dials();
   use({}, 10);
+  use({.ttl = 1h}, 11);
   EXPECT_EQ(network_.dials(), dials);
   EXPECT_TRUE(warm.held());
 
-  use({.ttl = 5s}, 11);
-  dials = network_.dials();
   use({.ttl = 5s}, 12);
-  EXPECT_EQ(network_.dials(), dials);
-  cluster_.Advance(2s);
+  cluster_.Advance(1ms);
   EXPECT_EQ(holder_.ListSessions()->size(), 1U) << "the session with other options has ended";
   EXPECT_THAT(warnings_, IsEmpty());
 }

@@ -45,7 +45,8 @@ struct Process {
                             .address = address,
                             .on_acquired = [this](const Shard& shard) { OnAcquired(shard); },
                             .on_give_up = [this](const Shard& shard) { OnGiveUp(shard); }}) {
-    set->Run(asio::bind_cancellation_slot(stop.slot(), [this](absl::Status end) { ended = end; }));
+    set->Run(asio::bind_cancellation_slot(stop.slot(),
+                                          [this](const absl::Status& end) { ended = end; }));
     context.stop();  // The cluster skips a stopped context.
   }
 
@@ -116,7 +117,7 @@ class Group {
 
   Process& Start(uint32_t shards = kShards, std::string address = "") {
     ClientOptions options = cluster.client_options();
-    options.quiet = true;
+    options.on_warning = [this](const std::string& text) { warnings.push_back(text); };
     if (address.empty()) address = absl::StrCat("host-", processes.size());
     return *processes.emplace_back(std::make_unique<Process>(options, address, shards));
   }
@@ -161,6 +162,7 @@ class Group {
 
   testing::FakeCluster cluster{3};
   Random random{1};
+  std::vector<std::string> warnings;
   std::vector<std::unique_ptr<Process>> processes;
   std::map<uint32_t, FencingToken> tokens;
 };
@@ -227,9 +229,31 @@ TEST_F(Shards, AStopDoesNotWaitForEverForTheNextOwnerOrTheCluster) {
   EXPECT_EQ(first.ended, absl::OkStatus());
   Pass(1s);
   cluster.SetUnreachable(true);
+  Pass(2s);
   second.Stop();
   Pass(11s);
-  EXPECT_EQ(second.ended, absl::OkStatus());
+  EXPECT_TRUE(absl::IsUnavailable(second.ended.value()));
+}
+
+TEST_F(Shards, AStopInAnOutageLetsTheProgramFinishBeforeTheLoss) {
+  Process& first = Start();
+  Pass(1s);
+  cluster.SetUnreachable(true);
+  Pass(4'500ms);
+  first.Stop();
+  Pass(2s);
+  EXPECT_EQ(first.working.size(), 0U);
+  EXPECT_EQ(first.lost, 0);
+}
+
+TEST_F(Shards, AreTakenWhenTheClusterComesUp) {
+  cluster.SetUnreachable(true);
+  Start();
+  Pass(8s);
+  EXPECT_THAT(warnings, ::testing::Contains(HasSubstr("cannot join \"o/members\"")));
+  cluster.SetUnreachable(false);
+  Pass(8s);
+  EXPECT_THAT(Shares(), ElementsAre(12));
 }
 
 TEST_F(Shards, ACopyBlocksItsOwnShardAndTheEndOfRun) {
@@ -242,6 +266,7 @@ TEST_F(Shards, ACopyBlocksItsOwnShardAndTheEndOfRun) {
   EXPECT_THAT(Shares(), ElementsAre(0, 11));
   EXPECT_TRUE(kept.held());
   EXPECT_EQ(first.ended, std::nullopt);
+  EXPECT_THAT(warnings, ElementsAre(HasSubstr("\"o/shards/3\": a copy of the Shard still exists")));
   kept = {};
   Pass(1s);
   EXPECT_THAT(Shares(), ElementsAre(0, 12));
@@ -309,7 +334,8 @@ TEST_F(Shards, ALaterProcessWithAnotherNumberTakesNothing) {
   Pass(1s);
   ASSERT_TRUE(second.ended.has_value());
   EXPECT_TRUE(absl::IsFailedPrecondition(*second.ended));
-  EXPECT_THAT(std::string(second.ended->message()), HasSubstr("has 13 shards, but"));
+  EXPECT_THAT(std::string(second.ended->message()),
+              ::testing::ContainsRegex("has 13 shards, but .* with \"12\""));
   EXPECT_EQ(second.acquired, 0);
   kept = {};
   Pass(1s);
@@ -330,7 +356,7 @@ TEST_F(Shards, ACloseOfTheClientEndsRun) {
   Start();
   Pass(1s);
   std::optional<absl::Status> closed;
-  first.client.Close([&](absl::Status status) { closed = status; });
+  first.client.Close([&](const absl::Status& status) { closed = status; });
   Pass(1s);
   EXPECT_EQ(first.ended, absl::OkStatus());
   EXPECT_EQ(closed, absl::OkStatus());
@@ -355,7 +381,8 @@ TEST(BlockingShards, RunUntilTheStopAndAgain) {
   BlockingClient client(cluster.client_options());
   ShardSet set(client, {.prefix = "o/", .shards = 3'000, .address = "a"});
   for (int round = 0; round < 2; ++round) {
-    auto member = cluster.Spawn([&](std::stop_token stop) { EXPECT_TRUE(set.Run(stop).ok()); });
+    auto member =
+        cluster.Spawn([&](const std::stop_token& stop) { EXPECT_TRUE(set.Run(stop).ok()); });
     cluster.Advance(1s);
     EXPECT_EQ(set.Find(2'999).number(), 2'999U);
     EXPECT_FALSE(set.Find(3'000));
@@ -366,13 +393,39 @@ TEST(BlockingShards, RunUntilTheStopAndAgain) {
   }
 }
 
+TEST(BlockingShards, AShardThatTheProgramNeverSawHidesNoCrash) {
+  testing::FakeCluster cluster;
+  ClientOptions options = cluster.client_options();
+  options.quiet = true;
+  BlockingClient client(options);
+  {
+    const BlockingSession crashed = client.OpenSession().value();
+    const AcquireResult held = crashed.Acquire(ShardName("o/", 0));
+    cluster.SetUnreachable(true);
+    cluster.Advance(1min);
+    cluster.SetUnreachable(false);
+  }
+  ShardSet set(client, {.prefix = "o/", .shards = 1});
+  for (const bool uses_it : {false, true}) {
+    auto member =
+        cluster.Spawn([&](const std::stop_token& stop) { EXPECT_TRUE(set.Run(stop).ok()); });
+    cluster.Advance(1s);
+    if (uses_it) {
+      EXPECT_NE(set.Find(0).lock().previous(), HoldEnd::kReleased);
+      EXPECT_TRUE(set.Find(0));
+    }
+  }
+  EXPECT_EQ(client.Acquire(ShardName("o/", 0)).lock.previous(), HoldEnd::kReleased);
+}
+
 TEST(BlockingShards, AreLostWithTheirClient) {
   testing::FakeCluster cluster;
   ClientOptions options = cluster.client_options();
   options.quiet = true;
   std::optional<BlockingClient> client(options);
   ShardSet set(*client, {.prefix = "o/", .shards = 2});
-  auto member = cluster.Spawn([&](std::stop_token stop) { EXPECT_FALSE(set.Run(stop).ok()); });
+  auto member =
+      cluster.Spawn([&](const std::stop_token& stop) { EXPECT_FALSE(set.Run(stop).ok()); });
   cluster.Advance(1s);
   const Shard kept = set.Find(0);
   EXPECT_TRUE(kept.held());

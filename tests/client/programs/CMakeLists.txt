@@ -27,7 +27,7 @@ lockd_guide_program(cpp.md leader)
 lockd_guide_program(stopping.md stopping) # for tests/docs/stopping_test.py
 lockd_guide_program(members-and-shards.md shard_router)
 lockd_guide_program(members-and-shards.md shard_service sqlite3)
-lockd_user_program(shard_member ${PROJECT_SOURCE_DIR}/tests/bench/shards/member.cc)
+lockd_user_program(shard_member ../../bench/shards/member.cc)
 lockd_python_test(guide e2e-slow NEEDS strace USES guide_main guide_coroutine guide_outage_test guide_leader)
 lockd_python_test(../../docs/shards e2e-slow USES guide_shard_router guide_shard_service)
 lockd_python_test(../examples/server e2e-slow USES example_server)

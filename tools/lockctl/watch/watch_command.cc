@@ -216,7 +216,7 @@ class EventStream {
   std::string unwritten_;  // The rest of the last event's line.
   bool has_answer_ = false;
   ClusterId cluster_id_;  // of the last event
-  absl::Status outage_;  // the last error while the cluster is unavailable, otherwise OK
+  absl::Status outage_;   // the last error while the cluster is unavailable, otherwise OK
   int exit_status_ = kExitOk;
 };
 
