@@ -102,16 +102,17 @@ void AddPrefixes(const node::Diagnostics& diagnostics, std::string* text) {
     absl::StrAppend(text, "lockd_prefix_oldest_hold_seconds{", PrefixLabel(each), "} ",
                     Shown(MetricUnit::kMilliseconds, each.oldest_hold_ms), "\n");
   }
-  const auto add_count = [&](const char* name, const char* help, auto count) {
-    AddHead(name, "gauge", help, text);
-    for (const node::PrefixMetrics& each : diagnostics.prefixes) {
-      absl::StrAppend(text, name, "{", PrefixLabel(each), "} ", each.*count, "\n");
-    }
-  };
-  add_count("lockd_prefix_held_locks", "Number of locks that have a holder, by the label prefix",
-            &node::PrefixMetrics::held_locks);
-  add_count("lockd_prefix_waiters", "Number of requests that wait for a lock, by the label prefix",
-            &node::PrefixMetrics::waiters);
+  AddHead("lockd_prefix_held_locks", "gauge",
+          "Number of locks that have a holder, by the label prefix", text);
+  for (const node::PrefixMetrics& each : diagnostics.prefixes) {
+    absl::StrAppend(text, "lockd_prefix_held_locks{", PrefixLabel(each), "} ", each.held_locks,
+                    "\n");
+  }
+  AddHead("lockd_prefix_waiters", "gauge",
+          "Number of requests that wait for a lock, by the label prefix", text);
+  for (const node::PrefixMetrics& each : diagnostics.prefixes) {
+    absl::StrAppend(text, "lockd_prefix_waiters{", PrefixLabel(each), "} ", each.waiters, "\n");
+  }
   AddHead("lockd_prefix_hold_seconds", "histogram",
           "Seconds from a grant until the lock was released or lost, by the label prefix", text);
   for (const node::PrefixMetrics& each : diagnostics.prefixes) {

@@ -110,7 +110,6 @@ std::vector<LockView> NaiveLockDatabase::Locks(const std::string& prefix) const 
     if (!absl::StartsWith(name, prefix)) continue;
     LockView& view = views.emplace_back(GetLock(name));
     view.others.clear();
-    view.value.clear();
     view.restore_delay_until = WallTime();
   }
   return views;

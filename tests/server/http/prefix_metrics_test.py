@@ -20,7 +20,7 @@ class PrefixMetricsTest(unittest.TestCase):
     def test_a_stuck_holder_is_visible_across_a_restart(self):
         cluster = Cluster(self, 1, *FLAGS)
         before = series(cluster)
-        self.assertEqual(len(before), 3 * 31)
+        self.assertEqual(len(before), 3 * 33)
         self.assertIn(r'lockd_prefix_oldest_hold_seconds{prefix="a\",\\xff"}', before)
         cluster.ask("acquire", "jobs/stuck", "--ttl=10m", "--lease-file=lease")
         cluster.ask("snapshot", "take")

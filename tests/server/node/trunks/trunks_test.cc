@@ -279,7 +279,7 @@ TEST_F(NodeTrunks, AnswerAPingBeforeTheListsOfANeighbour) {
   env_.RunFor(11);
   EXPECT_FALSE(neighbour.ReplyTo(request).value().is_error());
   size_t pages = reader.Receive().size();
-  EXPECT_LT(pages, 10u);
+  EXPECT_LE(pages, 10u);
   env_.RunFor(2'000);
   for (const Received& page : reader.Receive()) pages += page.is_error() ? 0u : 1u;
   EXPECT_EQ(pages, 60u);

@@ -29,7 +29,7 @@ TEST(EventView, AnEventIsALineOfJson) {
             R"({"index":47,"event":"state","lock_id":"primary","token":null,"mode":null,)"
             R"("session_id":null,"owner_id":null,"value":null,"reason":null,)"
             R"("permits":null,"ends_entry":false,"starts_over":true,)"
-            R"("lock_id_text":"primary","owner_id_text":null,"value_text":null})");
+            R"("lock_id_text":"primary","owner_id_text":null,"value_text":null,"status":"free"})");
 }
 
 TEST(EventView, AnEventIsASentenceForPeople) {

@@ -352,7 +352,8 @@ TEST_F(SharedLocks, WhatIsShownOfALockFitsIntoAFrame) {
   ASSERT_EQ(page.locks_size(), 1);
   EXPECT_EQ(page.locks(0).holds_size(), 1);
   EXPECT_EQ(page.locks(0).hold_count(), static_cast<uint64_t>(kHolders));
-  EXPECT_LT(page.ByteSizeLong(), kLockNameBytesMax + 2 * kOwnerIdBytesMax + 256);
+  EXPECT_EQ(page.locks(0).holds(0).value().size(), kValueBytesMax);
+  EXPECT_LT(page.ByteSizeLong(), kLockNameBytesMax + 2 * kOwnerIdBytesMax + kValueBytesMax + 256);
 }
 
 TEST_F(SharedLocks, PagesListEachHoldOnceWhileHoldsEnd) {
