@@ -49,6 +49,7 @@ job_seeds() {
 job_slow_tests() {
   build release
   tests release -R "$slow_searches"
+  LOCKD_FIRST_SEED=$SRANDOM LOCKD_SEED_COUNT=200 build/release/bin/client_groups_test --gtest_filter='ShardSearch.*'
 }
 
 # The simulator's seeds are long enough, inject every kind of fault, and reach every marked path.
