@@ -7,7 +7,7 @@ import "time"
 // later move to the leader costs a handshake.
 type connectionChoice struct {
 	patience     time.Duration // for the named leader, without the round trips
-	silentLeader uint64        // of the link in use if that is still open, and otherwise zero
+	silentLeader uint64        // of the link in use if that is still open or direct, and otherwise zero
 	namedLeader  uint64        // by the last hello of this search that named one
 	namedAt      time.Duration
 	hasDialed    bool // A new dial has answered, so older links that are still silent have lost packets.

@@ -128,12 +128,15 @@ func (p *connectionPool) search(hint *pb.LeaderHint, now time.Duration) {
 		p.book.leader, p.book.leaderNode = leader, hint.NodeId
 	}
 	isFirst := p.searchPlan.backoff == 0 || p.mode == modeStopped
+	p.choice.onSearch(0)
 	if p.mode == modeSettled {
+		if p.used.isAccepted && !p.used.isRelay() {
+			p.choice.onSearch(p.used.hello.Leader.GetNodeId())
+		}
 		p.roundTrip = p.used.roundTrip
 		p.searchPlan.backOff(p.used.address, now)
 	}
 	p.mode = modeSearching
-	p.choice.onSearch(0)
 	pollAt := p.searchPlan.begin(p.used, isFirst, p.sparePatience, now)
 	for _, l := range p.links {
 		if l.state == stateSpare {

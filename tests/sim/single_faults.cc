@@ -70,6 +70,7 @@ void SingleFaults::Demand() {
   run_.network.SetFirewall(special_node_.host(), special_ == Special::kFirewalled);
   AwaitGoodLeader();
   run_.network.on_stream = [this](HostId from, HostId to, bool is_trunk) {
+    run_.trace(absl::StrCat("host ", from, " dials ", is_trunk ? "a trunk to " : "", "host ", to));
     streams_.push_back({from, to, is_trunk});
   };
   if (is_counting_) {

@@ -19,7 +19,7 @@ class ConnectionChoice {
   ConnectionChoice(const PoolTimes& times, const PooledConnections& connections)
       : times_(times), connections_(connections) {}
 
-  // `silent_leader` is the leader of the connection in use if that is still open, and otherwise zero.
+  // `silent_leader` is the leader of the connection in use if that is still open or direct, or zero.
   void OnSearch(NodeId silent_leader) {
     silent_leader_ = silent_leader;
     named_leader_ = NodeId();

@@ -78,7 +78,8 @@ void ConnectionPool::Search(LocalTime now, const Failure& failure) {
     wakeup_ = LocalTime();
   } else {
     book_.SetLeader(now, leader);
-    choice_.OnSearch(failure.is_silent ? used_.leader : NodeId());
+    const bool has_lost_leader = mode_ == Mode::kSettled && has_served_ && used_.leads();
+    choice_.OnSearch(failure.is_silent || has_lost_leader ? used_.leader : NodeId());
     BeginSearch(search_.Resume(now));
   }
 }
@@ -119,6 +120,11 @@ void ConnectionPool::Settle(LocalTime now) {
     return !each.has_answered() && address != nullptr && book_.IsBalancer(*address);
   });
   spares_.Begin(now, used_);
+}
+
+void ConnectionPool::OnServed() {
+  has_served_ = true;
+  search_.OnServed();
 }
 
 void ConnectionPool::OnMembers(LocalTime now, const std::vector<Member>& members,
@@ -347,6 +353,7 @@ ConnectionPool::Found ConnectionPool::Take(LocalTime now, Connection& connection
   connections_.remove_if([&connection](const Connection& each) { return &each == &connection; });
   found.decoder.set_frame_bytes_max(kClientFrameBytesMax);
   used_ = found.hello;
+  has_served_ = false;
   if (book_.PutLast(found.address, random_)) found_endpoint_ = found.address;
   Settle(now);
   return found;

@@ -59,7 +59,7 @@ class ConnectionPool {
   // Ends the search, because the connection that was found last has answered after all.
   void Settle(LocalTime now);
   // Records that the node in use has served a request, which resets the backoff.
-  void OnServed() { search_.OnServed(); }
+  void OnServed();
   // `leader` has an empty address unless the node in use relays to it.
   void OnMembers(LocalTime now, const std::vector<Member>& members, const Member& leader);
   void Stop();  // closes all connections
@@ -161,7 +161,8 @@ class ConnectionPool {
   LocalTime wakeup_ = kNeverLocal;
   LocalTime polls_start_at_;
   LinkId last_link_;
-  NodeHello used_;  // of the connection that was found last
+  NodeHello used_;           // of the connection that was found last
+  bool has_served_ = false;  // that connection
   std::string found_endpoint_;
 };
 

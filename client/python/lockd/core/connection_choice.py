@@ -18,7 +18,7 @@ class ConnectionChoice:
         self._has_dialed = False  # A new dial has answered, so older links that are still silent have lost packets.
 
     def on_search(self, silent_leader: int) -> None:
-        """`silent_leader` is the leader of the link in use if that is still open, and otherwise zero."""
+        """`silent_leader` is the leader of the link in use if that is still open or direct, and otherwise zero."""
         self._silent_leader, self._named_leader, self._has_dialed = silent_leader, 0, False
 
     def on_silent_lost(self) -> None:

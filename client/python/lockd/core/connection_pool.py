@@ -86,12 +86,15 @@ class ConnectionPool:
             return
         if hint is not None:
             book.leader, book.leader_node = leader, hint.node_id
+        used, silent_leader = self._used, 0
+        if used and used.is_accepted and (is_silent or (self.mode is Mode.SETTLED and not used.is_relay)):
+            silent_leader = used.hello.leader.node_id
         is_first = not self._search.backoff or self.mode is Mode.STOPPED
         if self._used and self.mode is Mode.SETTLED:
             self._round_trip = self._used.round_trip
             self._search.back_off(self._used.address, now)
         self.mode = Mode.SEARCHING
-        self._choice.on_search(self._used.hello.leader.node_id if is_silent and self._used and self._used.is_accepted else 0)
+        self._choice.on_search(silent_leader)
         poll_at = self._search.begin(self._used, is_first, self._spare_patience, now)
         for link in self.links.values():
             if link.state is State.SPARE:

@@ -11,7 +11,7 @@ import java.util.List;
  */
 final class ConnectionChoice {
   private final long patience; // for the named leader, without the round trips
-  private long silentLeader; // of the link in use if that is still open, and otherwise zero
+  private long silentLeader; // of the link in use if that is still open or direct, and otherwise zero
   private long namedLeader; // by the last hello of this search that named one
   private long namedAt = NEVER;
   private boolean hasDialed; // A new dial has answered, so older links that are still silent have lost packets.

@@ -105,12 +105,13 @@ final class ConnectionPool {
       book.leaderNode = hint.id();
     }
     boolean isFirst = search.backoff == 0 || mode == Mode.STOPPED;
+    boolean hasLostLeader = mode == Mode.SETTLED && used.isAccepted && used.hello.isLeader();
+    choice.onSearch(hasLostLeader ? used.hello.leaderId() : 0);
     if (mode == Mode.SETTLED) {
       roundTrip = used.roundTrip;
       search.backOff(used.address, now);
     }
     mode = Mode.SEARCHING;
-    choice.onSearch(0);
     long pollAt = search.begin(used, isFirst, sparePatience, now);
     for (Link link : links) {
       if (link.state != State.SPARE) continue;
