@@ -194,6 +194,7 @@ class BaseLock:
             raise RuntimeError(f"lock '{self._spec.shown}' cannot be handed on, because the end of its block will release it: "
                                "acquire it without a `with` statement")
         hold.owner = hold.caller = nobody
+        self._driver.on_new_user(hold)
         return self
 
     def __repr__(self) -> str:
@@ -286,6 +287,8 @@ class BaseLock:
         if hold and self._may_take_over(hold, block.owner):
             block.hold = hold
             if hold.claim(block):
+                if block.owner != hold.owner:
+                    self._driver.on_new_user(hold)
                 return hold
         hold = block.hold = Hold(self._spec, block.owner, self)
         hold.claim(block)
@@ -364,7 +367,7 @@ class BaseLock:
         Returns False if another thread or task is running a block under the hold. The end of that block releases it.
         """
         hold.is_given_up = True
-        return hold.claim(None) or hold.is_used_by(self._owner())
+        return hold.claim(None) or hold.user == self._owner()
 
     def _start_release(self, hold: Hold) -> tuple[Release, bool] | None:
         """Returns the Release to submit, and whether the lock was held up to now.

@@ -14,7 +14,7 @@ from . import callbacks, clock, exits
 from .core.machine import Machine
 from .core.operations import NEVER, Acquire, Call, Config, Drain, Failure, Operation, Release
 from .errors import Deadlock, TimedOut, Unavailable
-from .holds import Callback, Hold, nobody
+from .holds import Callback, Hold, HoldTable, nobody
 from .identity import Identity
 from .network import Network
 
@@ -45,14 +45,25 @@ class Flush(Operation):
     """Completes when the callbacks of all losses up to now have been started."""
 
 
-class Warn(Operation):
+class _Notice(Operation):
+    """Informs the driver. No caller waits for it, and it never completes."""
+
+
+class Warn(_Notice):
     """Logs a warning for a finalizer, which may have interrupted a log handler."""
 
     def __init__(self, message: str) -> None:
         self.message = message
 
 
-class _Abandon(Operation):
+class _NewUser(_Notice):
+    """Records that a hold was handed on or taken over."""
+
+    def __init__(self, hold: Hold) -> None:
+        self.hold = hold
+
+
+class _Abandon(_Notice):
     """Ends the driver once it has no locks, because the application has dropped the client."""
 
 
@@ -67,12 +78,11 @@ class Driver:
         self._is_asleep = False
         self._end: Failure | None = None  # set when the thread has ended
         self._thread = threading.Thread(target=self._run, name="lockd", daemon=True)
-        self._holds: set[Hold] = set()  # Only the driver's thread changes these two.
-        self._holds_by_name: dict[bytes, set[Hold]] = {}
+        self._holds = HoldTable()
 
         # Only the driver's thread uses the rest.
         self._pending: set[Operation] = set()
-        self._names_of_parent: set[bytes] = set(parent._holds_by_name) if parent else set()
+        self._names_of_parent: set[bytes] = set(parent._holds.granted_at) if parent else set()
         self._waits: deque[tuple[float, Hold]] = deque()  # queued requests, each with the time of its next check
         self._wait_warnings: set[str] = set()
         self._repeat_warnings_at = 0.0
@@ -101,8 +111,8 @@ class Driver:
         """Returns the holds that the request's thread or task has of its names, through any client of the cluster."""
         return {hold for driver in list(_DRIVERS)
                 if driver._machine.cluster_id == self._machine.cluster_id and not driver.is_inherited()
-                for name, _ in request.spec.claims for hold in list(driver._holds_by_name.get(name, ()))
-                if hold.is_used_by(request.owner) and not hold.is_release_started and not hold.loss}
+                for name, _ in request.spec.claims for hold in driver._holds.used_by(request.owner, name)
+                if not hold.is_release_started and not hold.loss}
 
     def submit(self, operation: Operation) -> None:
         """Hands an operation to the driver's thread, which calls the operation's `notify` on completion.
@@ -124,6 +134,10 @@ class Driver:
             hold.is_given_up = hold.is_release_started = True
             self.submit(Release(hold, is_unused))
             self._network.wake()  # An interrupted `submit` may have cleared `_is_asleep` without waking the thread.
+
+    def on_new_user(self, hold: Hold) -> None:
+        if not self.is_inherited():
+            self.submit(_NewUser(hold))
 
     def abandon(self) -> None:
         if not self.is_inherited():
@@ -168,10 +182,10 @@ class Driver:
             user = block.owner() if block else None
             return user is not threading.current_thread() and getattr(user, "daemon", False)
 
-        awaited = set(filter(is_awaited, list(self._holds)))
+        awaited = list(filter(is_awaited, list(self._holds)))
         self.wait(Close())
         deadline = clock.now() + callbacks.WAIT_MAX
-        while self.can_wait() and not self._end and clock.now() < deadline and not awaited.isdisjoint(list(self._holds)):
+        while self.can_wait() and not self._end and clock.now() < deadline and any(hold in self._holds for hold in awaited):
             time.sleep(callbacks.POLL_INTERVAL)
 
     def _reject_inbox(self, failure: Failure) -> None:
@@ -234,16 +248,10 @@ class Driver:
                     wake_at = min(wake_at, timers[0][0])
 
     def _accept(self, operation: Operation, now: float) -> None:
-        if isinstance(operation, _Abandon):
-            self._is_abandoned = True
-            return
-        if isinstance(operation, Warn):
-            self._machine.outputs.warnings.append(operation.message)
+        if isinstance(operation, _Notice):
+            self._on_notice(operation)
             return
         self._pending.add(operation)
-        if isinstance(operation, Flush):
-            self._machine.outputs.complete(operation)
-            return
         if isinstance(operation, (Hold, Call)):
             exits.at_end_of_worker(_close_idle_sessions, self._process)
             if self._is_closed:
@@ -252,11 +260,22 @@ class Driver:
             if self._is_exiting and isinstance(operation, Hold) and operation.thread.daemon:
                 self._machine.outputs.complete(operation, _EXITING)
                 return
+        elif isinstance(operation, Flush):
+            self._machine.outputs.complete(operation)
+            return
         elif isinstance(operation, Close):
             self._close(operation, now)
         elif isinstance(operation, _Exit):
             self._exit(now)
         self._machine.submit(operation, now)
+
+    def _on_notice(self, notice: _Notice) -> None:
+        if isinstance(notice, Warn):
+            self._machine.outputs.warnings.append(notice.message)
+        elif isinstance(notice, _NewUser):
+            self._holds.update_user(notice.hold)
+        else:
+            self._is_abandoned = True
 
     def _close(self, close: Close, now: float) -> None:
         self._is_closed = True
@@ -323,17 +342,13 @@ class Driver:
         completed, outputs.completed = outputs.completed, []
         for operation in completed:
             if isinstance(operation, Hold):
-                self._on_acquire_done(operation)
+                self._on_acquire_done(operation, now)
             if operation is not self._last_drain:  # Its caller also waits for the sockets to be closed.
                 self._pending.discard(operation)
                 self._notify(operation)
         while outputs.released:
             if isinstance(ended := outputs.released.pop(), Hold):
                 self._holds.remove(ended)
-                for name, _ in ended.spec.claims:
-                    self._holds_by_name[name].remove(ended)
-                    if not self._holds_by_name[name]:
-                        del self._holds_by_name[name]
                 self._wake_observers(ended)
         if (self._is_closed or self._is_abandoned) and not (self._holds or self._pending or self._last_drain):
             self._last_drain = Drain()
@@ -341,20 +356,22 @@ class Driver:
             has_input = True
         return has_input
 
-    def _on_acquire_done(self, hold: Hold) -> None:
+    def _on_acquire_done(self, hold: Hold, now: float) -> None:
         if not hold.failure:
-            self._holds.add(hold)
-            for name, _ in hold.spec.claims:
-                self._holds_by_name.setdefault(name, set()).add(hold)
-                self._names_of_parent.discard(name)
+            self._holds.add(hold, now)
+            if self._names_of_parent:
+                self._names_of_parent.difference_update(name for name, _ in hold.spec.claims)
         elif hold.failure.kind is TimedOut and hold.is_blocked_by(self.own_holds(hold)):
             hold.failure = Failure(TimedOut, f"lock '{hold.spec.shown}' is held by this same {hold.owner_kind}. {hold.advice()}")
 
     def _check_wait(self, request: Hold, now: float, is_new: bool) -> None:
-        """Fails a task that waits for its own hold, or warns once of a wait for this client. Threads fail themselves."""
+        """Fails a task that waits for its own hold, or warns once of a wait for this client. Threads fail themselves.
+
+        While the client is still being granted a name, the queue of that name moves, so a long wait is no sign of a deadlock.
+        """
         if request.is_done:
             return
-        names, waited = dict(request.spec.claims).keys(), now - request.submitted_at
+        names, long_ago = dict(request.spec.claims).keys(), now - _LONG_WAIT
         own = self.own_holds(request) if request.spec.wait == NEVER else set()
         is_own = request.is_blocked_by(own)
         if is_own and request.owner_kind == "task" and (not is_new or any(hold.block for hold in own)):
@@ -362,9 +379,9 @@ class Driver:
             return
         if is_own:
             holder = f"this thread acquired earlier, with this client or another. {request.advice()}"
-        elif names & self._names_of_parent:
+        elif not self._names_of_parent.isdisjoint(names):
             holder = "this client held in the parent process at the fork; if the parent waits for this one, that is a deadlock"
-        elif waited >= _LONG_WAIT and names & self._holds_by_name.keys():
+        elif request.submitted_at <= long_ago and any(self._holds.granted_at.get(name, NEVER) <= long_ago for name in names):
             holder = "this client itself holds; if the holder waits for this request, that is a deadlock"
         else:
             holder = ""

@@ -60,9 +60,11 @@ class Hold(Acquire):
         self.is_given_up = True
         self._claim["winner"] = None
 
-    def is_used_by(self, owner: Owner) -> bool:
+    @property
+    def user(self) -> Owner:
+        """The thread or task that works under the hold. Report a change with `Driver.on_new_user`."""
         block = self.block
-        return (block.owner if block else self.owner) == owner
+        return block.owner if block else self.owner
 
     def is_blocked_by(self, holds: Iterable["Hold"]) -> bool:
         """Returns whether this request, which the cluster has reported as busy, needs one of `holds` to end."""
@@ -93,3 +95,45 @@ class Hold(Acquire):
     def describe_deadlock(self) -> str:
         return (f"lock '{self.spec.shown}' is already held by this {self.owner_kind}, so the request would wait forever. "
                 + self.advice())
+
+
+class HoldTable(dict[Hold, int]):
+    """The granted holds of one client, each with the `id` of its user. Only the driver's thread changes the table.
+
+    The user's weak reference would not do as a key, because it has no hash if the task is already gone.
+    """
+
+    def __init__(self) -> None:
+        self.granted_at: dict[bytes, float] = {}  # for each held name, the time of its latest grant
+        self._by_name: dict[bytes, dict[int, set[Hold]]] = {}  # by name, and then by the id of the user
+
+    def used_by(self, user: Owner, name: bytes) -> list[Hold]:
+        holds = list(self._by_name.get(name, {}).get(id(user()), ()))
+        return [hold for hold in holds if hold.user == user]
+
+    def add(self, hold: Hold, now: float) -> None:
+        user_id = self[hold] = id(hold.owner())
+        for name, _ in hold.spec.claims:
+            self._by_name.setdefault(name, {}).setdefault(user_id, set()).add(hold)
+            self.granted_at[name] = now
+
+    def update_user(self, hold: Hold) -> None:
+        old, new = self.get(hold), id(hold.user())
+        if old is not None and old != new:
+            self[hold] = new
+            for name, _ in hold.spec.claims:
+                self._by_name[name].setdefault(new, set()).add(hold)
+                self._unlist(hold, name, old)
+
+    def remove(self, hold: Hold) -> None:
+        user_id = self.pop(hold)
+        for name, _ in hold.spec.claims:
+            self._unlist(hold, name, user_id)
+
+    def _unlist(self, hold: Hold, name: bytes, user_id: int) -> None:
+        by_user = self._by_name[name]
+        by_user[user_id].remove(hold)
+        if not by_user[user_id]:
+            del by_user[user_id]
+        if not by_user:
+            del self._by_name[name], self.granted_at[name]

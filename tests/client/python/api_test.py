@@ -344,6 +344,15 @@ class SelfDeadlockTest(WithClients):
                     with self.assertRaisesRegex(lockd.TimedOut, "held by this same thread"):
                         client.lock(name, wait=0.001, **options)
 
+    def test_a_thread_cannot_wait_for_a_hold_that_it_has_taken_over(self) -> None:
+        def work(lock: lockd.Lock) -> None:
+            with lock:
+                self.assertRaisesRegex(lockd.TimedOut, "held by this same thread", self.client.lock, "a", wait=0)
+                self.assertRaises(lockd.Deadlock, self.client.lock, "a")
+
+        self.threads.submit(work, self.client.lock("a")).result(TIMEOUT)
+        self.threads.submit(work, self.client.lock("a").hand_on()).result(TIMEOUT)
+
     def test_a_second_read_lock_behind_a_writer_is_a_deadlock(self) -> None:
         with self.client.lock("a", shared=True):
             writer = self.threads.submit(lambda: self.rival.lock("a").release())

@@ -419,6 +419,18 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
         await first.release()
         await (await second).release()
 
+    async def test_a_semaphore_whose_queue_stops_logs_a_warning(self) -> None:
+        self.enterContext(mock.patch.multiple("lockd.driver", _WAIT_CHECK_INTERVAL=0.01, _LONG_WAIT=0.1))
+        log = capture_log(self)
+        async with self.client.lock("a", of=2):
+            requests = [asyncio.ensure_future(self.client.lock("a", permits=permits, of=2)) for permits in (1, 2)]
+            await (await requests[0]).release()
+            async with asyncio.timeout(TIMEOUT):
+                while not log:
+                    await asyncio.sleep(0.005)
+        await (await requests[1]).release()
+        self.assertRegex(log[0], "lock 'a', which this client itself holds")
+
     async def test_list_and_watch(self) -> None:
         async with self.client.lock("w/1", value="old") as lock, self.rival.watch(prefix="w/") as watch:
             self.assertEqual([each.name for each in await self.rival.list("w/")], ["w/1"])
