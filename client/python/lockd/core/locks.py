@@ -1,4 +1,5 @@
 """The lock requests and holds of one session."""
+import heapq
 from collections import OrderedDict, deque
 from typing import Any
 
@@ -60,7 +61,8 @@ class Locks:
         self.lost_until_ms = 0.0  # Until this cluster time, a close would release a lost hold as complete.
         self.last_releases: list[Release] = []  # These complete when the session has ended.
         self._outputs, self._hold_clock = outputs, hold_clock
-        self._hold_ends: dict[_Attempt, float] = {}  # of the holds with a maximum hold time
+        self._held: set[_Attempt] = set()  # granted, and not being released
+        self._hold_ends: list[tuple[float, int]] = []  # a heap of times and attempt ids; ended holds are removed lazily
         self._unsent: OrderedDict[Acquire, None] = OrderedDict()
         self._urgent: deque[tuple[int, Any, Any]] = deque()  # opcode, request and subject of all other mutations
         self._repeats: list[int] = []
@@ -79,11 +81,11 @@ class Locks:
         return not (self._unsent or self._urgent or self.window.unanswered)
 
     def has_holds(self) -> bool:
-        return any(attempt.token and attempt.releases is None for attempt in self._attempts.values())
+        return bool(self._held)
 
     def holds(self) -> list[Acquire]:
         """Returns the holds that have no Release yet, including the lost ones."""
-        return [acquire for acquire, attempt in self._attempt_of.items() if attempt.token and attempt.releases is None]
+        return [acquire for acquire, attempt in self._attempt_of.items() if attempt in self._held]
 
     def warn_of_releases(self, cause: str) -> None:
         """Logs the releases that callers still wait for."""
@@ -133,13 +135,20 @@ class Locks:
             self._outputs.complete(acquire, not_granted(Unavailable, acquire, cause))
 
     def end_overdue_holds(self, now: float) -> None:
-        for attempt in [each for each, end in self._hold_ends.items() if end <= now]:
-            del self._hold_ends[attempt]
-            if attempt.releases is None and attempt.acquire:
+        ends = self._hold_ends
+        while ends and (ends[0][0] <= now or ends[0][1] not in self._attempts):
+            attempt = self._attempts.get(heapq.heappop(ends)[1])
+            if attempt and attempt.releases is None and attempt.acquire:
                 # The cluster adds about 1%, and may need several log entries to end many holds.
                 attempt.acquire.lost_until_ms = attempt.granted_ms + 1.02 * attempt.spec.max_hold_ms + 1000
                 self._lose(attempt, f"its maximum hold time of {attempt.spec.max_hold_ms / 1000:g} s is over", False)
-        self.next_hold_end = min(self._hold_ends.values(), default=NEVER)
+        self.next_hold_end = ends[0][0] if ends else NEVER
+
+    def _add_hold_end(self, attempt: _Attempt, end: float) -> None:
+        if len(self._hold_ends) > 2 * len(self._attempts) + 64:
+            self._hold_ends = sorted(each for each in self._hold_ends if each[1] in self._attempts)
+        heapq.heappush(self._hold_ends, (end, attempt.id))
+        self.next_hold_end = self._hold_ends[0][0]
 
     def take_waiters(self) -> list[Acquire]:
         """Withdraws and returns all acquires that have not been granted, oldest first."""
@@ -220,6 +229,7 @@ class Locks:
         if attempt.is_revoked:
             request.acquire_id = attempt.id
         self._urgent.append((wire.RELEASE, request, attempt))
+        self._held.discard(attempt)
         attempt.releases = []
         return attempt.releases
 
@@ -234,7 +244,7 @@ class Locks:
         for acquire_id in marks.revoked_acquire_ids:
             if attempt := self._attempts.get(acquire_id):
                 attempt.is_revoked = True
-                if attempt.token and attempt.releases is None:
+                if attempt in self._held:
                     self._lose(attempt, _UNLOCKED, True)
             elif acquire_id not in self._confirming:  # The cluster repeats the mark until a release names it.
                 self._confirming.add(acquire_id)
@@ -312,9 +322,10 @@ class Locks:
             acquire.leader_ms = grant.timestamp
             if max_hold_ms := attempt.spec.max_hold_ms:
                 acquire.ends_at = self._hold_clock.end_of(attempt.sent_at, grant.granted_time_ms, max_hold_ms)
-                self._hold_ends[attempt], attempt.granted_ms = acquire.ends_at, grant.granted_time_ms
-                self.next_hold_end = min(self.next_hold_end, acquire.ends_at)
+                attempt.granted_ms = grant.granted_time_ms
+                self._add_hold_end(attempt, acquire.ends_at)
             acquire.lease = self.lease
+            self._held.add(attempt)
             self._outputs.complete(acquire)
             return
         self._start_release(attempt, True)
@@ -360,7 +371,7 @@ class Locks:
     def _forget(self, attempt: _Attempt) -> Acquire | None:
         self.window.settle(attempt.id)
         self._attempts.pop(attempt.id, None)
-        self._hold_ends.pop(attempt, None)
+        self._held.discard(attempt)
         acquire, attempt.acquire = attempt.acquire, None
         if acquire:
             del self._attempt_of[acquire]
