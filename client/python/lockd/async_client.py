@@ -250,8 +250,7 @@ class AsyncElection:
 
     async def observe(self) -> AsyncGenerator[Holder | None, None]:
         """Yields the current leader or None, and then again whenever the leader or its value has changed."""
-        async with self._client.watch(self._name) as watch:
-            yield (known := await self.leader())
-            async for _ in watch:
-                if not reads.is_same_leader(known, leader := await self.leader()):
-                    yield (known := leader)
+        cursor = reads.WatchCursor(self._name, b"")
+        yield (leader := await self._client._read(reads.first_leader(self._name, cursor)))
+        while True:
+            yield (leader := await self._client._read(reads.next_leader(self._name, cursor, leader)))

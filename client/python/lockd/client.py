@@ -292,8 +292,7 @@ class Election:
 
     def observe(self) -> Generator[Holder | None, None, None]:
         """Yields the current leader or None, and then again whenever the leader or its value has changed."""
-        with self._client.watch(self._name) as watch:
-            yield (known := self.leader())
-            for _ in watch:
-                if not reads.is_same_leader(known, leader := self.leader()):
-                    yield (known := leader)
+        cursor = reads.WatchCursor(self._name, b"")
+        yield (leader := self._client._read(reads.first_leader(self._name, cursor)))
+        while True:
+            yield (leader := self._client._read(reads.next_leader(self._name, cursor, leader)))

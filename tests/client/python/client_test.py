@@ -13,7 +13,7 @@ from fake_node import HANG_UP, SILENT, FakeNode
 from lockd import lock_pb2 as pb
 from lockd.addresses import Addresses
 from lockd.core.machine import Machine
-from lockd.core.wire import ACQUIRE, ATTACH, CLOSE, HELLO, KEEP_ALIVE, LIST, OPEN, PING, RELEASE, STATUS
+from lockd.core.wire import ACQUIRE, ATTACH, CLOSE, GET, HELLO, KEEP_ALIVE, LIST, OPEN, PING, RELEASE, STATUS
 from lockd.endpoints import Endpoint
 
 TIMEOUT = 30.0
@@ -42,6 +42,18 @@ class ClientTest(unittest.TestCase):
         self.node.script = lambda opcode, request: next(pages) if opcode == LIST else None
         self.assertEqual([lock.name for lock in self.client().list()], ["c"])
         self.assertEqual([request.cursor for request in self.node.asked(LIST)], [0, 9, 0])
+
+    def test_a_list_reads_a_shared_lock_again_if_it_changes_between_two_pages(self) -> None:
+        def record(name: bytes, count: int, *tokens: int) -> Any:
+            return pb.LockRecord(lock_id=name, hold_count=count, token=tokens[0], holds=[{"token": each} for each in tokens])
+
+        pages = iter([pb.ListLocksReply(locks=[record(name, 2, 1) for name in (b"same", b"changed", b"missed")]),
+                      pb.ListLocksReply(locks=[record(b"same", 2, 2), record(b"changed", 1, 1)], next_cursor=1),
+                      pb.ListLocksReply(locks=[record(b"same", 2, 1), record(b"changed", 2, 3)])])
+        self.node.script = lambda opcode, request: (
+            next(pages) if opcode == LIST else pb.GetLockReply(lock=record(request.name, 2, 3, 4)) if opcode == GET else None)
+        self.assertEqual({lock.name: [each.token for each in lock.holders] for lock in self.client().list()},
+                         {"same": [1, 2], "changed": [3, 4], "missed": [3, 4]})
 
     def test_locks_and_releases(self) -> None:
         with self.client().lock("a", wait=5) as lock:

@@ -14,6 +14,8 @@ from .operations import Call
 T = TypeVar("T")
 Read = Generator[Call, None, T]
 
+_HOLDS_PER_GET = 100  # at most
+
 
 def _call(opcode: int, request: Any, subject: str) -> Read[Any]:
     call = Call(opcode, request, subject)
@@ -35,19 +37,17 @@ def _pages(prefix: bytes, each_hold: bool = False, whole_name: bool = False) -> 
             pages.clear()  # A cursor is valid only at the leader that returned it.
         else:
             pages.append(page)
+    if prefix and not whole_name and any(page.is_filtered for page in pages):
+        raise Denied(f"the policy lets you read only a part of the prefix '{wire.text(prefix)}'; lockctl whoami shows your rights")
     return pages
 
 
-def _list(prefix: bytes) -> Read[list[Any]]:
-    pages = yield from _pages(prefix)
-    if prefix and any(page.is_filtered for page in pages):
-        raise Denied(f"the policy lets you read only a part of the prefix '{wire.text(prefix)}'; lockctl whoami shows your rights")
-    found = {record.lock_id: record for page in pages for record in page.locks}
-    return [found[name] for name in sorted(found)]
-
-
-def _holders(record: Any) -> tuple[Holder, ...]:
-    return records.lock_info(record, record.lock_id).holders
+def _by_name(pages: list[Any]) -> dict[bytes, list[Any]]:
+    """Returns the records of the pages, sorted by name and then by token."""
+    found: dict[bytes, list[Any]] = {}
+    for record in sorted((record for page in pages for record in page.locks), key=lambda each: (each.lock_id, each.token)):
+        found.setdefault(record.lock_id, []).append(record)
+    return found
 
 
 def get(name: bytes) -> Read[LockInfo]:
@@ -55,13 +55,21 @@ def get(name: bytes) -> Read[LockInfo]:
 
 
 def list_locks(prefix: bytes) -> Read[list[LockInfo]]:
-    locks = []
-    for record in (yield from _list(prefix)):
-        if record.hold_count > 1:  # A page has only the oldest hold of each lock.
-            locks.append((yield from get(record.lock_id)))
+    # Pages of holds alone would not do, because they can miss a lock that passes to its next holder between two pages.
+    pages = yield from _pages(prefix)
+    locks = {name: found[-1] for name, found in _by_name(pages).items()}
+    shared = {name: lock.hold_count for name, lock in locks.items() if lock.hold_count > 1}  # Only the oldest hold is listed.
+    are_pages_fewer = len(pages) + sum(shared.values()) // _HOLDS_PER_GET < len(shared)
+    holds = _by_name((yield from _pages(prefix, each_hold=True))) if are_pages_fewer else {}
+    for name in shared:
+        parts = holds.get(name, [])
+        if {part.hold_count for part in parts} == {len(parts)}:  # Otherwise, the lock has changed between two pages.
+            locks[name] = parts[0]
+            locks[name].holds.extend(part.holds[0] for part in parts[1:])
         else:
-            locks.append(records.lock_info(record, record.lock_id))
-    return [lock for lock in locks if lock.status != "free"]
+            locks[name] = (yield from _get(name)).lock
+    infos = [records.lock_info(lock, name) for name, lock in locks.items()]
+    return [info for info in infos if info.status != "free"]
 
 
 class WatchCursor:
@@ -76,32 +84,27 @@ class WatchCursor:
         self.is_started = False
         self._name, self._prefix = name, prefix
         self._cluster_id = self._index = self._event_count = 0
-        self._state_index: dict[bytes, int] = {}  # Events up to this index are already part of the lock's initial state.
-        self._state_index_max = 0
+        self._state_index = 0  # Events up to this index are already part of the state.
 
     def start(self) -> Read[None]:
         """Reads the current position and the holds that exist."""
         yield (call := self._watch(0, 0, 0))
         index = call.reply.through_index
-        names = [self._name] if self._name else [record.lock_id for record in (yield from _list(self._prefix))]
-        holders, state_index, truncated = {}, {}, set()
-        for name in names:
-            reply = yield from _get(name)
-            holders[name], state_index[name] = list(_holders(reply.lock)), reply.stamp.applied_index
-            if reply.lock.hold_count > len(reply.lock.holds):
-                truncated.add(name)
-        if truncated:
-            pages = yield from _pages(self._name or self._prefix, each_hold=True, whole_name=bool(self._name))
-            for name in truncated:
-                holders[name], state_index[name] = [], pages[0].stamp.applied_index
-            listed = [record for page in pages for record in page.locks if record.lock_id in truncated]
-            for record in sorted(listed, key=lambda each: int(each.token)):
-                holders[record.lock_id] += _holders(record)
-        state = [Event("state", state_index[name], records.decode(name), each.owner, each.session_id, each.token, each.mode,
-                       each.value) for name in names for each in holders[name]]
+        state_index, locks = yield from self._read_state()
+        state = [Event("state", state_index, records.decode(name), each.owner, each.session_id, each.token, each.mode, each.value)
+                 for name, parts in locks.items() for part in parts for each in records.lock_info(part, name).holders]
         self.events += [Event("restart", index), *state] if self.is_started else state
         self._cluster_id, self._index, self._event_count, self.is_started = call.cluster_id, index, 0, True
-        self._state_index, self._state_index_max = state_index, max(state_index.values(), default=0)
+        self._state_index = state_index
+
+    def _read_state(self) -> Read[tuple[int, dict[bytes, list[Any]]]]:
+        """Returns the records of each name, and an index up to which they include all changes."""
+        if self._name:  # Unlike a list, this request does not search the other locks.
+            reply = yield from _get(self._name)
+            if reply.lock.hold_count <= len(reply.lock.holds):
+                return reply.stamp.applied_index, {self._name: [reply.lock]}
+        pages = yield from _pages(self._name or self._prefix, each_hold=True, whole_name=bool(self._name))
+        return pages[0].stamp.applied_index, _by_name(pages)
 
     def poll(self, seconds: float) -> Read[None]:
         """Waits for events, and appends them to `events`. Waits for `seconds`, but at most for LONG_POLL."""
@@ -113,10 +116,8 @@ class WatchCursor:
         if reply.is_gone or call.cluster_id != self._cluster_id:
             yield from self.start()
             return
-        self.events += [records.event(each) for each in reply.events if each.index > self._state_index.get(each.lock_id, 0)]
+        self.events += [records.event(each) for each in reply.events if each.index > self._state_index]
         self._index, self._event_count = max(position, (reply.through_index, reply.through_events))
-        if self._index >= self._state_index_max:
-            self._state_index = {}
 
     def _watch(self, index: int, event_count: int, wait_ms: int) -> Call:
         request = pb.WatchRequest(name=self._name, prefix=self._prefix, after_index=index, after_events=event_count,
@@ -129,6 +130,21 @@ def leader(name: bytes) -> Read[Holder | None]:
     return next((holder for holder in holders if holder.mode == "exclusive"), None)
 
 
-def is_same_leader(a: Holder | None, b: Holder | None) -> bool:
-    # `since` is left out, because each node converts it to its own wall clock.
-    return (a and (a.token, a.value)) == (b and (b.token, b.value))
+def first_leader(name: bytes, cursor: WatchCursor) -> Read[Holder | None]:
+    """Starts `cursor`, which is for `name`, and returns the current leader."""
+    yield from cursor.start()
+    cursor.events.clear()
+    return (yield from leader(name))
+
+
+def next_leader(name: bytes, cursor: WatchCursor, known: Holder | None) -> Read[Holder | None]:
+    """Waits until the leader or its value differs from `known`. One read covers all events that have arrived together."""
+    while True:
+        yield from cursor.poll(LONG_POLL)
+        may_differ = any(event.kind not in ("queued", "left") for event in cursor.events)
+        cursor.events.clear()
+        if may_differ:
+            found = yield from leader(name)
+            # `since` is left out, because each node converts it to its own wall clock.
+            if (found and (found.token, found.value)) != (known and (known.token, known.value)):
+                return found
