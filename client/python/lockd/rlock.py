@@ -1,5 +1,6 @@
 """The re-entrant locks of both front ends."""
-from collections.abc import Iterable
+from collections.abc import Callable
+from types import FrameType
 from typing import Any, Generic, TypeVar
 
 from . import stacks
@@ -29,15 +30,20 @@ class _BaseRLock(Generic[L]):
         self._client, self._spec, self._key = client, spec, (spec.claims, spec.permits, spec.of)
         self._entries: dict[_Entry[L], None] = {}  # oldest first
 
-    def _open_in(self, scopes: Iterable[object]) -> list[tuple[object, _Entry[L]]]:
-        """Returns the open blocks of this process in these scopes, the newest of each scope first."""
-        return [(scope, entry) for scope in scopes for entry in list(self._client._nestings.get((scope, self._key), ()))[::-1]
-                if not entry.lock._driver.is_inherited()]
+    def _newest_in(self, scope: object, matches: Callable[[_Entry[L], Any], bool]) -> _Entry[L] | None:
+        """Returns the newest open block of this process in `scope` for which `matches(entry, scope)` is true."""
+        entries: list[_Entry[L]] = list(self._client._nestings.get((scope, self._key), ()))
+        for entry in reversed(entries):
+            if not entry.lock._driver.is_inherited() and matches(entry, scope):
+                return entry
+        return None
 
-    def _ending(self, scopes: Iterable[object]) -> list[_Entry[L]]:
-        """Returns the blocks that an exit in these scopes may belong to, oldest first."""
-        entries = ([entry for _, entry in self._open_in(scopes) if entry in self._entries][:1]
-                   or [entry for entry in list(self._entries) if entry.lock._in_block])
+    def _is_mine(self, entry: _Entry[L], _: object) -> bool:
+        return entry in self._entries
+
+    def _ending(self, in_scope: _Entry[L] | None) -> list[_Entry[L]]:
+        """Returns the blocks that an exit may belong to, oldest first. `in_scope` is this object's block in its scope."""
+        entries = [in_scope] if in_scope else [entry for entry in list(self._entries) if entry.lock._in_block]
         if not entries:
             raise RuntimeError(f"re-entrant lock '{self._spec.shown}' has no block that could end")
         return entries
@@ -74,10 +80,7 @@ class RLock(_BaseRLock[Lock]):
     """
 
     def __enter__(self) -> Lock:
-        outer = None
-        for frame, entry in self._open_in(stacks.callers()):
-            if not outer and (entry.scopes[frame].is_by_name or entry.scopes[frame].is_in_with()):
-                outer = entry
+        outer = self._innermost(stacks.caller(), _encloses)
         lock = outer.lock if outer else Lock(self._client, self._spec)
         entry = _Entry(outer, lock, {place.frame: place for place in stacks.entering_places()})
         try:
@@ -97,23 +100,36 @@ class RLock(_BaseRLock[Lock]):
             raise
 
     def _ending_entry(self) -> _Entry[Lock]:
-        entries = self._ending(stacks.callers())
+        entries = self._ending(self._innermost(stacks.caller(), self._is_mine))
         return ([entry for entry in entries if entry.thread == current_thread()] or entries)[-1]
+
+    def _innermost(self, frame: FrameType | None, matches: Callable[[_Entry[Lock], FrameType], bool]) -> _Entry[Lock] | None:
+        """Searches `frame` and then its callers."""
+        while frame:
+            if (frame, self._key) in self._client._nestings and (entry := self._newest_in(frame, matches)):
+                return entry
+            frame = frame.f_back
+        return None
+
+
+def _encloses(entry: _Entry[Lock], frame: FrameType) -> bool:
+    place: stacks.Place = entry.scopes[frame]
+    return place.is_by_name or place.is_in_with()
 
 
 class AsyncRLock(_BaseRLock[AsyncLock]):
     """A re-entrant lock, as returned by `AsyncClient.rlock`. A task's blocks share a grant until the last one ends."""
 
     async def __aenter__(self) -> AsyncLock:
-        scopes = dict.fromkeys([*stacks.callers()[:1], current_task()])
-        outer = next((entry for _, entry in self._open_in([current_task()])), None)
+        scopes = dict.fromkeys(filter(None, [stacks.caller(), current_task()]))
+        outer = self._newest_in(current_task(), lambda *_: True)
         lock = outer.lock if outer else await AsyncLock(self._client, self._spec).__aenter__()
         self._add(_Entry(outer, lock, scopes))
         return lock
 
     async def __aexit__(self, *exception: Any) -> None:
         # The event loop closes an abandoned generator in a new task, so the frame comes first.
-        entries = self._ending([*stacks.callers()[:1], current_task()])
+        entries = self._ending(self._newest_in(stacks.caller(), self._is_mine) or self._newest_in(current_task(), self._is_mine))
         if len({entry.lock for entry in entries}) > 1:
             raise RuntimeError(f"re-entrant lock '{self._spec.shown}' must be left by the task that entered it")
         if self._remove(entries[-1]):

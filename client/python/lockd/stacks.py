@@ -33,6 +33,11 @@ class Place(NamedTuple):
         return has_moved_on and positions[0] in itertools.dropwhile(positions[0].__eq__, positions)
 
 
+def caller() -> FrameType | None:
+    """Returns the frame of the calling function's caller."""
+    return sys._getframe(1).f_back
+
+
 def callers() -> list[FrameType]:
     """Returns the frames of the calling function's callers, innermost first."""
     frames, frame = [], sys._getframe(1).f_back
