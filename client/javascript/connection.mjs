@@ -1,7 +1,8 @@
 // Turns the options and the LOCKD_ variables into endpoints and credentials.
 import {X509Certificate, createPrivateKey} from "node:crypto";
 import {closeSync, openSync, readSync, statSync} from "node:fs";
-import {Agent} from "node:https";
+import http from "node:http";
+import https from "node:https";
 import {resolve} from "node:path";
 import {createSecureContext} from "node:tls";
 import {getSystemErrorMap, isDeepStrictEqual} from "node:util";
@@ -9,18 +10,24 @@ import {failure, refusePasswords, send, stopwatch, withoutPassword} from "./core
 import {check} from "./request.mjs";
 
 /** @import {Cluster} from "./core/cluster.mjs" */
-/** @import {Send} from "./core/transport.mjs" */
+/** @import {Attempt, Reply, Send} from "./core/transport.mjs" */
 /** @import {ClientOptions} from "./types.js" */
-/** @typedef {{contents: (Buffer | undefined)[], agent?: Agent, token?: string, refusals: Map<string, () => number>}} Version */
+/** @typedef {{contents: (Buffer | undefined)[], agent?: https.Agent, token?: string, refusals: Map<string, () => number>}} Version */
 
 const FILE_BYTES_MAX = 1 << 20;
 const RELOAD_MS = 1000;
 const REFUSAL_MS = 10_000; // how long a node gets the previous credentials after it has refused the new ones
-const IDLE_MS = 5000; // A node or proxy must not be the first to close an idle connection.
+// A node or proxy must not be the first to close an idle connection. The number of connections has no limit, because
+// each waiter needs one, and a renewal must not queue behind them.
+const KEEP_ALIVE = {keepAlive: true, timeout: 5000};
 const TRUST_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex"); // what `openssl x509 -addtrust serverAuth` appends
 const SERVER_USAGES = ["1.3.6.1.5.5.7.3.1", "2.5.29.37.0"]; // serverAuth and anyExtendedKeyUsage
 // ASCII text in UTF-8, UTF-16LE or UTF-16BE. In any other file, dropping bytes could leave a different token.
 const ASCII_TEXT = /^((\xef\xbb\xbf)?[\t-\r -~]*|(\xff\xfe)?([\t-\r -~]\0)*|(\xfe\xff)?(\0[\t-\r -~])*)$/;
+
+// The clients without TLS settings share their connections, so a program can create one for each task.
+const httpAgent = new http.Agent(KEEP_ALIVE);
+const httpsAgent = new https.Agent(KEEP_ALIVE);
 
 /** @type {(list: unknown) => string[]} */
 const entries = (list) => String(list ?? "").split(",").map((entry) => entry.trim()).filter(Boolean);
@@ -124,10 +131,17 @@ function checkPem(ca, cert, key = "") {
     "there is a mismatch between the key and the certificate; the key's certificate must be the first in the file");
 }
 
+/** @type {(url: string, init: Attempt, round: number, credentials: {agent?: https.Agent, token?: string}) => Promise<Reply>} */
+function sendAs(url, init, round, {agent = url.startsWith("https:") ? httpsAgent : httpAgent, token}) {
+  const authorized = token ? {...init, headers: {...init.headers, authorization: `Bearer ${token}`}} : init;
+  return send(url, authorized, round, init.dispatcher ? undefined : agent);
+}
+
 /** The content of the files. A new version that loads may still be wrong, so the last one that has worked is kept. */
 class Credentials {
   #paths;
   #tls;
+  #accessToken;
   #log;
   #newest;
   #working;
@@ -138,12 +152,13 @@ class Credentials {
    * @param {ClientOptions} options
    * @param {(message: string) => void} log
    */
-  constructor({caFile, certFile, keyFile, tokenFile, tls}, log) {
+  constructor({caFile, certFile, keyFile, tokenFile, accessToken, tls}, log) {
     checkSecretPath(keyFile ? "keyFile or LOCKD_KEY" : "certFile or LOCKD_CERTIFICATE", keyFile || certFile);
     checkSecretPath("tokenFile or LOCKD_TOKEN_FILE", tokenFile);
     // The program may change its directory.
     this.#paths = [caFile, certFile, keyFile || certFile, tokenFile].map((path) => (path ? resolve(path) : undefined));
     this.#tls = tls ?? (caFile || certFile ? {} : undefined);
+    this.#accessToken = accessToken;
     this.#log = log;
     this.#working = this.#load();
     this.#newest = this.#working;
@@ -155,10 +170,8 @@ class Credentials {
     const {origin} = new URL(url);
     const isRefused = (this.#newest.refusals.get(origin)?.() ?? Infinity) < REFUSAL_MS;
     const version = isRefused ? this.#working : this.#newest;
-    const headers = new Headers(init.headers);
-    if (version.token) headers.set("Authorization", `Bearer ${version.token}`);
     try {
-      const response = await send(url, {...init, headers}, round, version.agent);
+      const response = await sendAs(url, init, round, version);
       if (version !== this.#working && [401, 403].includes(response.status)) throw new Error(await response.text());
       if (response.ok && version === this.#newest) this.#working = version;
       return response;
@@ -191,10 +204,10 @@ class Credentials {
       const same = known.find((version) => isDeepStrictEqual(version.contents, contents));
       if (same) return same;
       const [ca, cert, key] = contents.map((bytes) => bytes && new TextDecoder().decode(bytes));
-      const token = contents[3] && parseToken(contents[3]);
+      const token = contents[3] ? parseToken(contents[3]) : this.#accessToken;
       checkPem(ca, cert, key);
       const secureContext = this.#tls && createSecureContext({ca: ca && trusted(ca), cert, key, ...this.#tls});
-      const agent = this.#tls && new Agent({keepAlive: true, timeout: IDLE_MS, secureContext, ...this.#tls});
+      const agent = this.#tls && new https.Agent({...KEEP_ALIVE, secureContext, ...this.#tls});
       return {contents, agent, token, refusals: new Map()};
     } catch (/** @type {any} */ error) {
       const names = [...new Set(this.#paths)].filter(Boolean).join(", ") || "the option tls";
@@ -214,21 +227,24 @@ export function connection(given, log) {
   // The variables describe one cluster, so its credentials must not go to other endpoints.
   const options = given.endpoints === undefined ? withVariables(given, log) : given;
   const endpoints = parseEndpoints(options.endpoints);
-  const {caFile, certFile, keyFile, tls, tokenFile, accessToken, dispatcher} = options;
+  const {caFile, certFile, keyFile, tls, tokenFile, accessToken, dispatcher, fetch} = options;
   for (const [name, path] of Object.entries({caFile, certFile, keyFile, tokenFile})) {
     check(typeof (path ?? "") === "string" && !path?.includes("-----BEGIN"), `${name} must be a path; pass contents in tls or accessToken`);
   }
-  check([caFile || certFile, tls, dispatcher].filter(Boolean).length <= 1, "set only one of: the TLS files, tls, dispatcher");
+  check([caFile || certFile, tls, dispatcher || fetch].filter(Boolean).length <= 1,
+    "set only one of: the TLS files or their LOCKD_ variables, tls, a dispatcher or fetch");
+  check(!fetch || typeof fetch === "function", "fetch must be a function, such as globalThis.fetch");
   check(typeof (tls ?? {}) === "object", "tls must be an object, such as {ca, cert, key}");
   check(!tokenFile || !accessToken, "set only one of: tokenFile, accessToken");
   check(certFile || !keyFile, "the key needs its certificate: set certFile or LOCKD_CERTIFICATE");
+  const token = accessToken ? accessToken.trim() : "";
   // The error of `Headers` would quote the access token.
-  check(!accessToken || !/[\0\r\n]/.test(accessToken.trim()), "accessToken must be one line of text; to read a file, use tokenFile");
-  const headers = new Headers(accessToken ? {Authorization: `Bearer ${accessToken.trim()}`} : {});
-  const init = /** @type {RequestInit} */ ({headers, dispatcher});
+  check(/^[\t -~\x80-\xff]*$/.test(token), "accessToken must be one line of text; to read a file, use tokenFile");
+  const init = /** @type {RequestInit} */ ({dispatcher, fetch});
   if (!caFile && !certFile && !tls && !dispatcher) refusePasswords(endpoints);
   const plain = endpoints.map(withoutPassword).find((url) => !url.startsWith("https:"));
   const hasFilesOrTls = caFile || certFile || tls || tokenFile;
   check(!plain || !(hasFilesOrTls || accessToken), `TLS settings and an access token need endpoints with https://, not ${plain}`);
-  return hasFilesOrTls ? {endpoints, init, send: new Credentials(options, log).send} : {endpoints, init};
+  if (hasFilesOrTls) return {endpoints, init, send: new Credentials({...options, accessToken: token}, log).send};
+  return {endpoints, init, send: (url, attempt, round) => sendAs(url, attempt, round, {token})};
 }

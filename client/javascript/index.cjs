@@ -52,36 +52,60 @@ var import_node_os2 = require("node:os");
 // connection.mjs
 var import_node_crypto3 = require("node:crypto");
 var import_node_fs = require("node:fs");
-var import_node_https2 = require("node:https");
+var import_node_http2 = __toESM(require("node:http"), 1);
+var import_node_https2 = __toESM(require("node:https"), 1);
 var import_node_path = require("node:path");
 var import_node_tls = require("node:tls");
 var import_node_util3 = require("node:util");
-
-// core/call.mjs
-var import_node_events = require("node:events");
-var import_promises3 = require("node:timers/promises");
 
 // core/addresses.mjs
 var import_node_dns = __toESM(require("node:dns"), 1);
 
 // core/clock.mjs
 var import_node_os = __toESM(require("node:os"), 1);
+var import_node_timers = __toESM(require("node:timers"), 1);
 var import_promises = require("node:timers/promises");
 var uptimeTickMs = 1e3;
+var lastReading = { steady: NaN, wall: NaN, uptime: NaN };
 function uptime() {
   if (process.platform !== "linux") return Date.now();
   const seconds = import_node_os.default.uptime();
   if (!Number.isInteger(seconds)) uptimeTickMs = 10;
   return 1e3 * seconds;
 }
-function stopwatch(steady = performance.now(), wall = Date.now(), start = uptime()) {
+function readClocks() {
+  lastReading = { steady: performance.now(), wall: Date.now(), uptime: uptime() };
+  return lastReading;
+}
+function stopwatch() {
+  const isRecent = Math.abs(performance.now() - lastReading.steady) < 1 && Math.abs(Date.now() - lastReading.wall) <= 1;
+  const start = isRecent ? lastReading : readClocks();
   return () => {
-    const coarse = uptime() - start;
-    return Math.max(performance.now() - steady, coarse - uptimeTickMs, Math.min(Date.now() - wall, coarse + uptimeTickMs));
+    const now = readClocks();
+    const coarse = now.uptime - start.uptime;
+    return Math.max(now.steady - start.steady, coarse - uptimeTickMs, Math.min(now.wall - start.wall, coarse + uptimeTickMs));
   };
 }
 var pause = (ms, options) => (0, import_promises.setTimeout)(Math.max(0, ms), null, options).catch(() => {
 });
+var Alarm = class {
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer;
+  #resolve = () => {
+  };
+  /** @type {(ms: number, ref?: boolean) => Promise<void>} Sleeps until `ms` pass or `ring` is called. */
+  wait(ms, ref = true) {
+    return new Promise((resolve2) => {
+      this.#resolve = resolve2;
+      this.#timer = import_node_timers.default.setTimeout(resolve2, Math.max(0, ms));
+      if (!ref) this.#timer.unref();
+    });
+  }
+  ring() {
+    import_node_timers.default.clearTimeout(this.#timer);
+    this.#resolve();
+  }
+};
 
 // core/errors.mjs
 var failure = (code, message, cause) => Object.assign(new Error(message, { cause }), { code });
@@ -102,7 +126,9 @@ function describeFailure(endpoint, error) {
 // core/addresses.mjs
 var LOOKUP_MS = 150;
 var REFRESH_MS = 3e4;
+var CHECK_MS = 1e3;
 var hosts = /* @__PURE__ */ new Map();
+var checks = /* @__PURE__ */ new WeakMap();
 var knownAddresses = (name) => hosts.get(name)?.addresses ?? [];
 function nameIn(url) {
   const hostname2 = URL.canParse(url) ? new URL(url).hostname : "";
@@ -140,6 +166,9 @@ function lookUpForSocket(name, { all, family }, done) {
   });
 }
 function refreshAddresses(endpoints) {
+  const now = performance.now();
+  if (now - (checks.get(endpoints) ?? -Infinity) < CHECK_MS) return;
+  checks.set(endpoints, now);
   for (const name of endpoints.map(nameIn)) {
     if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
   }
@@ -176,6 +205,7 @@ var import_node_crypto = require("node:crypto");
 // core/schedule.mjs
 var CONFIRM_MS = 1e4;
 var FAILURE_PAUSE_MS = 100;
+var SILENCE_MS = 3e5;
 var OVERLAP_MS = 500;
 var CONNECT_MS = 100;
 var REACHED = 0.6;
@@ -288,13 +318,13 @@ var CallAttempt = class {
   }
 };
 function requestHeaders(given, deadline, clusterId) {
-  const headers = new Headers(given);
-  headers.set("Content-Type", "application/json");
-  headers.set("Accept-Encoding", "identity");
-  headers.set("Cache-Control", "no-cache, no-store");
-  headers.set("Lockd-Attempt", (0, import_node_crypto.randomUUID)());
-  if (deadline) headers.set("Lockd-Not-After", deadline);
-  if (clusterId) headers.set("Lockd-Cluster", clusterId);
+  const headers = given ? Object.fromEntries(new Headers(given)) : {};
+  headers["content-type"] = "application/json";
+  headers["accept-encoding"] = "identity";
+  headers["cache-control"] = "no-cache, no-store";
+  headers["lockd-attempt"] = (0, import_node_crypto.randomUUID)();
+  if (deadline) headers["lockd-not-after"] = deadline;
+  if (clusterId) headers["lockd-cluster"] = clusterId;
   return headers;
 }
 function isTemporary(status, hasLease) {
@@ -312,7 +342,11 @@ function messageIn(content) {
 async function readReply(response, hasLease) {
   const { status } = response;
   if (isTemporary(status, hasLease)) throw new Error(messageIn(await response.text()) || `status ${status}`);
-  return response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
+  try {
+    return JSON.parse(await response.text());
+  } catch (cause) {
+    throw new Error(`status ${status}: ${cause.message}`);
+  }
 }
 
 // core/handshakes.mjs
@@ -337,78 +371,75 @@ var Handshakes = class {
 // core/transport.mjs
 var import_node_http = __toESM(require("node:http"), 1);
 var import_node_https = __toESM(require("node:https"), 1);
-var import_consumers = require("node:stream/consumers");
-var import_promises2 = require("node:timers/promises");
 var import_node_url = require("node:url");
-function toResponse(status, content, { "lockd-time": time = "", "lockd-cluster": id = "" } = {}) {
-  return new Response(content || null, { status, headers: { "Lockd-Time": time, "Lockd-Cluster": id } });
+function toReply(status, headers, content) {
+  return { status, ok: status < 300, headers: { get: (name) => headers[name.toLowerCase()] ?? null }, text: async () => content };
+}
+async function sendWithFetch(url, { fetch = globalThis.fetch, ...init }) {
+  return fetch(url, { ...init, headers: new Headers(init.headers) });
 }
 async function dispatch(url, init, address) {
   const { dispatcher, method, body, signal } = init;
-  if (!dispatcher?.request) return fetch(url, init);
+  if (!dispatcher.request) return sendWithFetch(url, init);
   const target = new URL(url);
-  const headers = Object.fromEntries(init.headers);
-  if (address) {
-    headers.host = target.host;
-    target.hostname = address.includes(":") ? `[${address}]` : address;
-  }
+  const headers = address ? { ...init.headers, host: target.host } : init.headers;
+  if (address) target.hostname = address.includes(":") ? `[${address}]` : address;
   const response = await dispatcher.request({ origin: target.origin, path: target.pathname + target.search, method, headers, body, signal });
   const status = response.statusCode;
   const content = await response.body.text();
-  return status >= 300 && status < 400 ? fetch(url, init) : toResponse(status, content, response.headers);
+  return status >= 300 && status < 400 ? sendWithFetch(url, init) : toReply(status, response.headers, content);
 }
-async function sendDirectly(url, init, agent, address) {
-  const { protocol, host, hostname: hostname2 } = new URL(url);
-  if (init.dispatcher) return dispatch(url, init, address ?? knownAddresses(hostname2)[0]?.address);
-  const { auth } = (0, import_node_url.urlToHttpOptions)(new URL(init.endpoint ?? url));
-  const untilReply = new AbortController();
-  const abort = () => untilReply.abort();
-  init.signal.throwIfAborted();
-  init.signal.addEventListener("abort", abort);
-  const headers = { ...Object.fromEntries(init.headers), host };
-  const options = { method: init.method, headers, auth, lookup: lookUpForSocket, signal: untilReply.signal, agent: agent ?? false };
-  if (address) options.hostname = address;
-  const response = await new Promise((resolve2, reject) => {
-    const request = (protocol === "https:" ? import_node_https.default : import_node_http.default).request(url, options, resolve2);
-    request.on("socket", (socket) => {
-      if (agent && !request.reusedSocket) init.onDial?.(socket);
-      if (!agent && init.isDirect) socket.unref();
+function sendWithHttp(url, { method, headers, body, signal, endpoint, isDirect, onDial }, agent, address) {
+  return new Promise((resolve2, reject) => {
+    signal.throwIfAborted();
+    const { protocol, host, hostname: hostname2, port, pathname, search } = new URL(url);
+    const request = (protocol === "https:" ? import_node_https.default : import_node_http.default).request({
+      hostname: address ?? hostname2.replace(/^\[|\]$/g, ""),
+      port,
+      path: pathname + search,
+      method,
+      agent,
+      headers: { "user-agent": "node", ...headers, host },
+      // Some firewalls refuse a request without a user agent.
+      auth: endpoint?.includes("@") ? (0, import_node_url.urlToHttpOptions)(new URL(endpoint)).auth : void 0,
+      lookup: lookUpForSocket
     });
-    request.on("error", reject);
-    request.end(init.body);
+    const abort = () => request.destroy();
+    signal.addEventListener("abort", abort);
+    request.on("socket", (socket) => {
+      if (agent && protocol === "https:" && !request.reusedSocket) onDial?.(socket);
+      if (isDirect) socket.unref();
+    });
+    request.on("response", (response) => {
+      let content = "";
+      response.setEncoding("utf8").on("error", reject).on("data", (chunk) => {
+        content += chunk;
+      }).on("end", () => {
+        signal.removeEventListener("abort", abort);
+        resolve2(toReply(Number(response.statusCode), response.headers, content));
+      });
+    });
+    request.on("error", reject).end(body);
   });
-  const status = response.statusCode;
-  const content = await (0, import_consumers.text)(response);
-  init.signal.removeEventListener("abort", abort);
-  if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname2}`);
-  return toResponse(status, content, response.headers);
 }
-function sendWithCopy(url, init, name) {
-  const first = dispatch(url, init);
-  const sendCopy = async () => {
-    await (0, import_promises2.setTimeout)(LOOKUP_MS, null, { signal: init.signal });
-    const { isStale } = await lookUp(name);
-    if (!isStale) return first;
-    init.onCopy?.();
-    const response = await sendDirectly(url, init);
-    return response.ok ? response : first;
-  };
-  return Promise.any([first, sendCopy()]).catch(() => first);
+async function bypassFetch(url, init, address) {
+  const reply = await sendWithHttp(url, init, false, address);
+  if ([401, 403].includes(reply.status)) throw new Error(`status ${reply.status} from ${address ?? new URL(url).hostname}`);
+  return reply;
 }
-async function send(url, init, round, agent) {
-  if (init.isDirect && !agent) return sendDirectly(url, init);
+async function chooseAddress(url, { dispatcher }, turn) {
   const name = nameIn(url);
-  const sendByName = () => agent ? sendDirectly(url, init, agent) : dispatch(url, init);
-  if (!name || knownAddresses(name).length === 0) return sendByName();
-  if (round % 2 !== 0) {
-    const needsCopy = !agent && /\/leases\/(renew|release)$/.test(url);
-    return needsCopy ? sendWithCopy(url, init, name) : sendByName();
-  }
+  if (!name || knownAddresses(name).length === 0) return void 0;
   const { addresses: all, isStale } = await lookUp(name);
   const addresses = all.filter(({ family }) => family === all[0].family);
-  const mayChoose = agent || !init.dispatcher || isStale;
-  if (mayChoose && addresses.length > 1) return sendDirectly(url, init, agent, addresses[round / 2 % addresses.length].address);
-  return isStale ? sendDirectly(url, init, agent) : sendByName();
+  return isStale || addresses.length > 1 && !dispatcher ? addresses[turn % addresses.length].address : void 0;
+}
+async function send(url, init, round, agent) {
+  if (init.fetch) return sendWithFetch(url, init);
+  const address = round % 2 === 0 ? await chooseAddress(url, init, round / 2) : void 0;
+  if (agent) return sendWithHttp(url, init, agent, address);
+  if (init.dispatcher) return dispatch(url, init, address);
+  return address || init.isDirect ? bypassFetch(url, init, address) : sendWithFetch(url, init);
 }
 
 // core/call.mjs
@@ -422,11 +453,14 @@ async function call(cluster, path, body, limit, stop) {
 var Call = class {
   #cluster;
   #request;
-  #signal;
-  // aborts when the call is done or stopped
+  #stop;
+  // follows the caller's signal, which would warn of many listeners
   #ref;
   // whether the call's timers keep the process alive
-  #done = new AbortController();
+  #isDone;
+  // whether it has a reply or is stopped
+  /** @type {Alarm | undefined} the wait for the next attempt */
+  #alarm;
   #elapsed = stopwatch();
   #arrival = new ArrivalMargin();
   #handshakes = new Handshakes();
@@ -434,8 +468,8 @@ var Call = class {
   #open = /* @__PURE__ */ new Set();
   /** @type {Set<string>} the endpoints at which another cluster has replied to a request for a lease */
   #foreign = /* @__PURE__ */ new Set();
-  /** The attempts, those of them that the cluster has surely not seen, and the transport's extra copies. */
-  #count = { attempts: 0, unsent: 0, copies: 0 };
+  /** The attempts, and those of them that the cluster has surely not seen. */
+  #count = { attempts: 0, unsent: 0 };
   /** @type {{reply?: any, problem?: string, error?: unknown}} the first final reply, and the last failure */
   #outcome = {};
   /**
@@ -445,55 +479,63 @@ var Call = class {
   constructor(cluster, request) {
     this.#cluster = cluster;
     this.#request = request;
-    this.#signal = AbortSignal.any([this.#done.signal, request.stop ?? this.#done.signal]);
-    (0, import_node_events.setMaxListeners)(1e3, this.#signal);
+    this.#stop = request.stop ? AbortSignal.any([request.stop]) : void 0;
+    this.#stop?.addEventListener("abort", this.#finish);
+    this.#isDone = Boolean(request.stop?.aborted);
     this.#ref = !/** @type {Extras | undefined} */
     cluster.init?.isDirect;
   }
   async run() {
     const cluster = this.#cluster;
-    const { path, body } = this.#request;
+    const { path, body, limit } = this.#request;
     const mayOverlap = !body || path === "leases/renew";
     const timeout = attemptTimeout(cluster.ttl_ms, body?.poll_ms);
     const first = cluster.last ?? 0;
     const init = { ...cluster.init };
     refreshAddresses(cluster.endpoints);
-    while (!this.#signal.aborted && this.#left() > 0) {
+    let elapsed = 0;
+    while (!this.#isDone && elapsed < limit) {
+      const left = limit - elapsed;
       const number = ++this.#count.attempts;
-      const attempt = new CallAttempt(cluster, { path, body, init, first, number, margin: this.#arrival.next(timeout, this.#left()) });
+      const attempt = new CallAttempt(cluster, { path, body, init, first, number, margin: this.#arrival.next(timeout, left) });
       attempt.ended = this.#receive(attempt, this.#send(attempt, mayOverlap));
       if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
-      await this.#waitFor(attempt, nextAttemptDelay(cluster, { mayOverlap, timeout, number, elapsed: this.#elapsed() }));
+      await this.#waitFor(attempt, Math.min(left, nextAttemptDelay(cluster, { mayOverlap, timeout, number, elapsed })));
+      if (this.#isDone) break;
       const handshake = this.#handshakes.last;
-      if (handshake) await this.#waitFor(handshake.attempt, delayAfterHandshake(timeout, handshake.age()));
+      if (handshake) await this.#waitFor(handshake.attempt, Math.min(limit - this.#elapsed(), delayAfterHandshake(timeout, handshake.age())));
+      elapsed = this.#elapsed();
     }
     return this.#conclude();
   }
-  #left() {
-    return this.#request.limit - this.#elapsed();
-  }
   /** @type {(attempt: CallAttempt, ms: number) => Promise<unknown>} */
   #waitFor(attempt, ms) {
-    return Promise.race([attempt.ended, pause(Math.min(ms, this.#left()), { signal: this.#signal, ref: this.#ref })]);
+    if (this.#isDone) return Promise.resolve();
+    const alarm = new Alarm();
+    this.#alarm = alarm;
+    attempt.ended.then(() => alarm.ring());
+    return alarm.wait(ms, this.#ref);
   }
-  /** @type {(attempt: CallAttempt, mayOverlap: boolean) => Promise<Response>} */
+  /** @type {(attempt: CallAttempt, mayOverlap: boolean) => Promise<Reply>} */
   #send(attempt, mayOverlap) {
     const onDial = (socket) => mayOverlap && this.#handshakes.monitor(attempt, socket);
+    const [oldest] = this.#open;
+    if (oldest && oldest.age() > SILENCE_MS) oldest.controller.abort();
     this.#open.add(attempt);
-    return (this.#cluster.send ?? send)(attempt.url, { ...attempt.init, onDial, onCopy: () => this.#count.copies++ }, attempt.round);
+    return (this.#cluster.send ?? send)(attempt.url, { ...attempt.init, onDial }, attempt.round);
   }
-  /** @type {(attempt: CallAttempt, response: Promise<Response>) => Promise<void>} */
+  /** @type {(attempt: CallAttempt, response: Promise<Reply>) => Promise<void>} */
   async #receive(attempt, response) {
     try {
       await this.#onResponse(attempt, await response);
     } catch (error) {
       if (!attempt.controller.signal.aborted) await this.#onFailure(attempt, error);
+      attempt.controller.abort();
     } finally {
       this.#open.delete(attempt);
-      attempt.controller.abort();
     }
   }
-  /** @type {(attempt: CallAttempt, response: Response) => Promise<void>} Throws if the attempt has failed. */
+  /** @type {(attempt: CallAttempt, response: Reply) => Promise<void>} Throws if the attempt has failed. */
   async #onResponse(attempt, response) {
     const { status, ok } = response;
     const nodeTime = Number(response.headers?.get("Lockd-Time"));
@@ -532,26 +574,32 @@ var Call = class {
     this.#outcome.reply ??= reply;
     Object.assign(this.#cluster, { last: attempt.index, heard: attempt.age, problem: void 0, unanswered: 0 });
     if (this.#request.path === "leases/renew") this.#cluster.renewal_ms = attempt.age();
-    this.#done.abort();
+    this.#open.delete(attempt);
+    this.#finish();
   }
   /** @type {(attempt: CallAttempt, error: unknown) => Promise<void>} */
   async #onFailure(attempt, error) {
     this.#outcome.error = error;
     if (isUnsent(error)) this.#count.unsent++;
-    if (!this.#signal.aborted) {
+    if (!this.#isDone) {
       this.#outcome.problem = describeFailure(attempt.endpoint, error);
       this.#cluster.problem = this.#outcome.problem;
     }
-    if (this.#cluster.triesOnce) this.#done.abort();
-    else await (0, import_promises3.setTimeout)(FAILURE_PAUSE_MS, null, { ref: this.#ref });
+    if (this.#cluster.triesOnce) this.#finish();
+    else await pause(FAILURE_PAUSE_MS, { ref: this.#ref });
   }
+  #finish = () => {
+    this.#isDone = true;
+    this.#alarm?.ring();
+  };
   #conclude() {
-    this.#done.abort();
+    this.#isDone = true;
+    this.#stop?.removeEventListener("abort", this.#finish);
     for (const attempt of this.#open) attempt.controller.abort();
     const { body } = this.#request;
-    const { attempts, unsent, copies } = this.#count;
+    const { attempts, unsent } = this.#count;
     if (body && attempts > unsent) sentBodies.add(body);
-    return { ...this.#outcome, attempts: attempts + copies - unsent };
+    return { ...this.#outcome, attempts: attempts - unsent };
   }
 };
 
@@ -572,18 +620,15 @@ async function identify(cluster, cancel, seen) {
 // core/guards.mjs
 var import_node_util = require("node:util");
 
-// core/lease.mjs
-var import_promises5 = require("node:timers/promises");
-
 // core/acquire.mjs
 var import_node_crypto2 = require("node:crypto");
 
 // core/crowds.mjs
-var import_promises4 = require("node:timers/promises");
+var import_promises2 = require("node:timers/promises");
 var WAITERS_MAX = 32;
 var BATCH = 8;
 var TIMER_MS_MAX = 2 ** 31 - 1;
-var nextCycle = import_promises4.setImmediate;
+var nextCycle = import_promises2.setImmediate;
 var paced = 0;
 var lastBatch = Promise.resolve();
 function pace() {
@@ -630,7 +675,7 @@ var firstRetries = /* @__PURE__ */ new WeakMap();
 async function retryInBackground(cluster, operation, tick) {
   const isDirect = tick % FETCH_EVERY !== 0;
   const init = { ...cluster.init, isDirect };
-  if (isDirect && init.dispatcher) return true;
+  if (isDirect && (init.dispatcher || init.fetch)) return true;
   const first = firstRetries.get(cluster.endpoints);
   if (isDirect && first?.tick === tick && await meetsOutage(first.result)) return true;
   const result = operation({ ...cluster, init, last: isDirect ? tick : tick / FETCH_EVERY }, RELEASE_MS / 4);
@@ -745,13 +790,22 @@ async function acquire(cluster, { wait_ms = 0, ...request }, waited, cancel) {
 }
 
 // core/lease.mjs
-async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased, isUnused } = {}) {
+async function hold(cluster, request, cancel, { onJeopardy, onLost, onUnreleased, onEnd, isUnused } = {}) {
   const waited = stopwatch();
   checkAcquire(cluster, request);
   const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel));
-  const lease = new Lease(cluster, request, grant, { onJeopardy, onLost, onUnreleased, isUnused });
+  const lease = new Lease(cluster, request, grant, { onJeopardy, onLost, onUnreleased, onEnd, isUnused });
   const { token, fence_floor: fenceFloor, previous } = grant;
-  return { token, fenceFloor, previous, signal: lease.signal, held: () => lease.held(), release: () => lease.release() };
+  return {
+    token,
+    fenceFloor,
+    previous,
+    get signal() {
+      return lease.signal;
+    },
+    held: () => lease.held(),
+    release: () => lease.release()
+  };
 }
 function checkAcquire(cluster, request) {
   const { wait_ms = 0 } = request;
@@ -763,8 +817,12 @@ function checkAcquire(cluster, request) {
   if (!Number.isFinite(wait_ms) || wait_ms < -1) throw new TypeError("wait_ms must be a number of milliseconds, or -1");
 }
 var Lease = class {
-  #ended = new AbortController();
-  signal = this.#ended.signal;
+  /** @type {string | Error & {code?: string} | undefined} why it has ended */
+  #cause;
+  /** @type {AbortController | undefined} */
+  #ended;
+  #alarm = new Alarm();
+  // for the next renewal
   #cluster;
   #request;
   #grant;
@@ -786,10 +844,20 @@ var Lease = class {
     cluster.holds = (cluster.holds ?? 0) + 1;
     this.#renewUntilEnd().catch((error) => this.#lose(error));
   }
+  /** It is created on demand, because a signal and its error are a large part of the cost of a short hold. */
+  get signal() {
+    this.#ended ??= new AbortController();
+    if (this.#cause && !this.#ended.signal.aborted) this.#abortSignal();
+    return this.#ended.signal;
+  }
+  #abortSignal() {
+    this.#ended?.abort(failure("lost", "the lock was lost", this.#cause));
+  }
   held() {
+    if (this.#cause) return false;
     const hasTime = this.#left() > 0;
     if (!hasTime) this.#lose(this.#isNearMaxHold() ? "the maximum hold time has passed" : "the lease has expired");
-    return !this.signal.aborted;
+    return hasTime;
   }
   async release() {
     const { onLost, onUnreleased } = this.#listeners;
@@ -821,30 +889,32 @@ var Lease = class {
     return this.#grant.ttl_ms < this.#cluster.ttl_ms;
   }
   async #renewUntilEnd() {
-    const { signal } = this;
     const { lease } = this.#grant;
     const { onJeopardy } = this.#listeners;
-    for (; ; ) {
-      const untilRenewal = this.#cluster.ttl_ms / 4 - this.#grant.age();
-      const untilExpiry = this.#left() + 2;
-      await (0, import_promises5.setTimeout)(Math.max(0, Math.min(untilRenewal, untilExpiry)), null, { signal });
+    while (!this.#cause) {
+      const expiry = usableTime(this.#grant.ttl_ms) + 2;
+      await this.#alarm.wait(Math.min(this.#cluster.ttl_ms / 4, expiry) - this.#grant.age());
       if (!this.held()) return;
       const warning = setTimeout(() => {
         if (this.held()) onJeopardy?.();
       }, this.#left() / 2);
-      const renewal = await call(this.#cluster, "leases/renew", { lease }, this.#left(), signal).finally(() => clearTimeout(warning));
+      const renewal = await call(this.#cluster, "leases/renew", { lease }, this.#left(), this.signal).finally(() => clearTimeout(warning));
       if (this.held()) Object.assign(this.#grant, renewal);
     }
   }
   /** @param {string | Error} cause */
   #end(cause) {
-    if (this.signal.aborted) return;
+    if (this.#cause) return;
+    const { onEnd } = this.#listeners;
+    this.#cause = cause;
     this.#cluster.holds = Number(this.#cluster.holds) - 1;
-    this.#ended.abort(failure("lost", "the lock was lost", cause));
+    this.#alarm.ring();
+    onEnd?.();
+    this.#abortSignal();
   }
   /** @param {string | Error} cause */
   #lose(cause) {
-    if (this.signal.aborted) return;
+    if (this.#cause) return;
     this.#end(cause);
     const { onLost } = this.#listeners;
     onLost?.(typeof cause === "string" ? cause : cause.message);
@@ -853,7 +923,7 @@ var Lease = class {
   #use() {
     const { isUnused } = this.#listeners;
     if (isUnused?.()) return "unused";
-    const isEndedByCluster = this.signal.reason.cause?.code === "lost";
+    const isEndedByCluster = typeof this.#cause === "object" && this.#cause.code === "lost";
     return this.#isComplete || isEndedByCluster ? void 0 : "lost";
   }
   /** Lets the cluster end the hold first, so that the next holder learns of "max_hold". That leaves the lease's session to end. */
@@ -911,24 +981,24 @@ function check(isValid, message) {
   if (!isValid) throw failure("invalid", message);
 }
 function checkOptions(options, known) {
-  check(options && typeof options === "object", `the options must be an object, with any of: ${known.join(", ")}`);
+  if (!options || typeof options !== "object") throw failure("invalid", `the options must be an object, with any of: ${known.join(", ")}`);
   for (const [key, value] of Object.entries(options)) {
-    check(known.includes(key), `${key} is not an option; the options are: ${known.join(", ")}`);
+    if (!known.includes(key)) throw failure("invalid", `${key} is not an option; the options are: ${known.join(", ")}`);
     if (value === void 0 || !/Ms$|^of$|^permits$/.test(key)) continue;
     const isNumber = key === "waitMs" ? typeof value === "number" : Number.isInteger(value);
-    check(isNumber && value >= 0, `${key} must be a whole number that is not negative, but is ${(0, import_node_util2.inspect)(value)}`);
+    if (!(isNumber && value >= 0)) throw failure("invalid", `${key} must be a whole number that is not negative, but is ${(0, import_node_util2.inspect)(value)}`);
   }
 }
-function checkUnicode(what, text2) {
-  check(typeof text2 !== "string" || !new RegExp("\\p{Surrogate}", "u").test(text2), `${what} must be valid Unicode, but has half of a surrogate pair`);
+function checkUnicode(what, text) {
+  check(typeof text !== "string" || !new RegExp("\\p{Surrogate}", "u").test(text), `${what} must be valid Unicode, but has half of a surrogate pair`);
 }
 function escapeName(name) {
   check(typeof name === "string" && name !== "", "a lock name must be a string that is not empty");
   checkUnicode("a lock name", name);
   return name.replaceAll("\\", "\\x5c");
 }
-function unescapeText(text2) {
-  return text2.replace(/(\\x[0-9a-f]{2})+/gi, (bytes) => Buffer.from(bytes.replaceAll("\\x", ""), "hex").toString());
+function unescapeText(text) {
+  return text.replace(/(\\x[0-9a-f]{2})+/gi, (bytes) => Buffer.from(bytes.replaceAll("\\x", ""), "hex").toString());
 }
 function toRequest(names, options) {
   checkOptions(options, LOCK_OPTIONS);
@@ -950,10 +1020,12 @@ function toRequest(names, options) {
 var FILE_BYTES_MAX = 1 << 20;
 var RELOAD_MS = 1e3;
 var REFUSAL_MS = 1e4;
-var IDLE_MS = 5e3;
+var KEEP_ALIVE = { keepAlive: true, timeout: 5e3 };
 var TRUST_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex");
 var SERVER_USAGES = ["1.3.6.1.5.5.7.3.1", "2.5.29.37.0"];
 var ASCII_TEXT = /^((\xef\xbb\xbf)?[\t-\r -~]*|(\xff\xfe)?([\t-\r -~]\0)*|(\xfe\xff)?(\0[\t-\r -~])*)$/;
+var httpAgent = new import_node_http2.default.Agent(KEEP_ALIVE);
+var httpsAgent = new import_node_https2.default.Agent(KEEP_ALIVE);
 var entries = (list) => String(list ?? "").split(",").map((entry) => entry.trim()).filter(Boolean);
 function parseEndpoints(given) {
   const urls = entries(given).map((url) => url.replace(/\/+$/, ""));
@@ -991,9 +1063,9 @@ function readFile(path) {
   }
 }
 function parseToken(bytes) {
-  const text2 = bytes.toString("latin1");
-  const token = text2.replace(/[\0\xef\xbb\xbf\xfe\xff]/g, "").trim();
-  check(ASCII_TEXT.test(text2) && /^[\t -~]{16,256}$/.test(token), "an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16");
+  const text = bytes.toString("latin1");
+  const token = text.replace(/[\0\xef\xbb\xbf\xfe\xff]/g, "").trim();
+  check(ASCII_TEXT.test(text) && /^[\t -~]{16,256}$/.test(token), "an access token has 16 to 256 printable ASCII characters, saved as UTF-8 or UTF-16");
   return token;
 }
 function checkSecretPath(option, path) {
@@ -1030,9 +1102,14 @@ function checkPem(ca, cert, key = "") {
     "there is a mismatch between the key and the certificate; the key's certificate must be the first in the file"
   );
 }
+function sendAs(url, init, round, { agent = url.startsWith("https:") ? httpsAgent : httpAgent, token }) {
+  const authorized = token ? { ...init, headers: { ...init.headers, authorization: `Bearer ${token}` } } : init;
+  return send(url, authorized, round, init.dispatcher ? void 0 : agent);
+}
 var Credentials = class {
   #paths;
   #tls;
+  #accessToken;
   #log;
   #newest;
   #working;
@@ -1042,11 +1119,12 @@ var Credentials = class {
    * @param {ClientOptions} options
    * @param {(message: string) => void} log
    */
-  constructor({ caFile, certFile, keyFile, tokenFile, tls }, log) {
+  constructor({ caFile, certFile, keyFile, tokenFile, accessToken, tls }, log) {
     checkSecretPath(keyFile ? "keyFile or LOCKD_KEY" : "certFile or LOCKD_CERTIFICATE", keyFile || certFile);
     checkSecretPath("tokenFile or LOCKD_TOKEN_FILE", tokenFile);
     this.#paths = [caFile, certFile, keyFile || certFile, tokenFile].map((path) => path ? (0, import_node_path.resolve)(path) : void 0);
     this.#tls = tls ?? (caFile || certFile ? {} : void 0);
+    this.#accessToken = accessToken;
     this.#log = log;
     this.#working = this.#load();
     this.#newest = this.#working;
@@ -1057,10 +1135,8 @@ var Credentials = class {
     const { origin } = new URL(url);
     const isRefused = (this.#newest.refusals.get(origin)?.() ?? Infinity) < REFUSAL_MS;
     const version = isRefused ? this.#working : this.#newest;
-    const headers = new Headers(init.headers);
-    if (version.token) headers.set("Authorization", `Bearer ${version.token}`);
     try {
-      const response = await send(url, { ...init, headers }, round, version.agent);
+      const response = await sendAs(url, init, round, version);
       if (version !== this.#working && [401, 403].includes(response.status)) throw new Error(await response.text());
       if (response.ok && version === this.#newest) this.#working = version;
       return response;
@@ -1090,10 +1166,10 @@ var Credentials = class {
       const same = known.find((version) => (0, import_node_util3.isDeepStrictEqual)(version.contents, contents));
       if (same) return same;
       const [ca, cert, key] = contents.map((bytes) => bytes && new TextDecoder().decode(bytes));
-      const token = contents[3] && parseToken(contents[3]);
+      const token = contents[3] ? parseToken(contents[3]) : this.#accessToken;
       checkPem(ca, cert, key);
       const secureContext = this.#tls && (0, import_node_tls.createSecureContext)({ ca: ca && trusted(ca), cert, key, ...this.#tls });
-      const agent = this.#tls && new import_node_https2.Agent({ keepAlive: true, timeout: IDLE_MS, secureContext, ...this.#tls });
+      const agent = this.#tls && new import_node_https2.default.Agent({ ...KEEP_ALIVE, secureContext, ...this.#tls });
       return { contents, agent, token, refusals: /* @__PURE__ */ new Map() };
     } catch (error) {
       const names = [...new Set(this.#paths)].filter(Boolean).join(", ") || "the option tls";
@@ -1109,29 +1185,34 @@ var Credentials = class {
 function connection(given, log) {
   const options = given.endpoints === void 0 ? withVariables(given, log) : given;
   const endpoints = parseEndpoints(options.endpoints);
-  const { caFile, certFile, keyFile, tls, tokenFile, accessToken, dispatcher } = options;
+  const { caFile, certFile, keyFile, tls, tokenFile, accessToken, dispatcher, fetch } = options;
   for (const [name, path] of Object.entries({ caFile, certFile, keyFile, tokenFile })) {
     check(typeof (path ?? "") === "string" && !path?.includes("-----BEGIN"), `${name} must be a path; pass contents in tls or accessToken`);
   }
-  check([caFile || certFile, tls, dispatcher].filter(Boolean).length <= 1, "set only one of: the TLS files, tls, dispatcher");
+  check(
+    [caFile || certFile, tls, dispatcher || fetch].filter(Boolean).length <= 1,
+    "set only one of: the TLS files or their LOCKD_ variables, tls, a dispatcher or fetch"
+  );
+  check(!fetch || typeof fetch === "function", "fetch must be a function, such as globalThis.fetch");
   check(typeof (tls ?? {}) === "object", "tls must be an object, such as {ca, cert, key}");
   check(!tokenFile || !accessToken, "set only one of: tokenFile, accessToken");
   check(certFile || !keyFile, "the key needs its certificate: set certFile or LOCKD_CERTIFICATE");
-  check(!accessToken || !/[\0\r\n]/.test(accessToken.trim()), "accessToken must be one line of text; to read a file, use tokenFile");
-  const headers = new Headers(accessToken ? { Authorization: `Bearer ${accessToken.trim()}` } : {});
+  const token = accessToken ? accessToken.trim() : "";
+  check(/^[\t -~\x80-\xff]*$/.test(token), "accessToken must be one line of text; to read a file, use tokenFile");
   const init = (
     /** @type {RequestInit} */
-    { headers, dispatcher }
+    { dispatcher, fetch }
   );
   if (!caFile && !certFile && !tls && !dispatcher) refusePasswords(endpoints);
   const plain = endpoints.map(withoutPassword).find((url) => !url.startsWith("https:"));
   const hasFilesOrTls = caFile || certFile || tls || tokenFile;
   check(!plain || !(hasFilesOrTls || accessToken), `TLS settings and an access token need endpoints with https://, not ${plain}`);
-  return hasFilesOrTls ? { endpoints, init, send: new Credentials(options, log).send } : { endpoints, init };
+  if (hasFilesOrTls) return { endpoints, init, send: new Credentials({ ...options, accessToken: token }, log).send };
+  return { endpoints, init, send: (url, attempt, round) => sendAs(url, attempt, round, { token }) };
 }
 
 // once.mjs
-var import_promises6 = require("node:timers/promises");
+var import_promises3 = require("node:timers/promises");
 var KEEP_PERIODS = 3;
 var KEEP_MS_MAX = 31 * 24 * 3600 * 1e3;
 var EARLY_MS_MAX = 500;
@@ -1224,7 +1305,7 @@ async function once(client, name, job, options, warnOfKey, cluster) {
   const { key, keep, age } = periodOf({ everyMs, period, keepMs }, now);
   const marker = `${name}/done/${key}`;
   warnOfKey(key);
-  if (age < 0) await (0, import_promises6.setTimeout)(1 - age);
+  if (age < 0) await (0, import_promises3.setTimeout)(1 - age);
   let hasStarted = false;
   const runUnlessDone = async (lock) => {
     unusedLocks.add(lock);
@@ -1271,6 +1352,8 @@ var Client = class {
   #hasWarnedOfHeader = false;
   /** @type {Map<api.Lock, api.Claim[]>} */
   #holds = /* @__PURE__ */ new Map();
+  /** @type {Map<string, number>} the number of those holds for each name */
+  #heldNames = /* @__PURE__ */ new Map();
   /** @type {Map<string, {count: number, isHeld?: boolean}>} the waits for the same names, and the cause of their last warning */
   #waits = /* @__PURE__ */ new Map();
   /** @param {api.ClientOptions} options */
@@ -1287,6 +1370,7 @@ var Client = class {
       "tokenFile",
       "accessToken",
       "dispatcher",
+      "fetch",
       "log"
     ]);
     const { ttlMs = 1e4, owner = `${(0, import_node_os2.hostname)()}:${process.pid}`, log = console.warn } = options;
@@ -1332,20 +1416,25 @@ var Client = class {
       onJeopardy: options.onJeopardy,
       onLost: (cause) => this.#log(`lockd: lost ${shown}: ${cause}`),
       onUnreleased: (cause) => this.#log(`lockd: ${shown} may stay locked until its TTL ends, because the release failed: ${cause}`),
+      onEnd: () => {
+        this.#holds.delete(lock);
+        this.#countNames(claims, -1);
+      },
       isUnused: () => unusedLocks.has(lock)
     }).catch((error) => {
       if (error?.code === "busy") error.message = `lock ${shown} is busy: ${WHY_BUSY}`;
       throw error;
     }).finally(endWait);
+    const releaseLease = held.release;
     let isReleased = false;
     const release = async () => {
       if (isReleased) return;
       isReleased = true;
-      await held.release();
+      await releaseLease();
     };
-    const lock = { ...held, release, [Symbol.asyncDispose]: release };
+    const lock = Object.assign(held, { release, [Symbol.asyncDispose]: release });
     this.#holds.set(lock, claims);
-    lock.signal.addEventListener("abort", () => this.#holds.delete(lock));
+    this.#countNames(claims, 1);
     return lock;
   }
   /** @type {api.Client["tryLock"]} */
@@ -1412,7 +1501,7 @@ var Client = class {
     const warn = (isFirst = true) => {
       const { problem = "no lockd node replies", heard } = this.#cluster;
       const left = WARNING_DELAY_MS - (heard?.() ?? Infinity);
-      const isHeld = isFirst && this.#holdsAnyOf(claims);
+      const isHeld = isFirst && claims.some(({ name }) => this.#heldNames.has(name));
       if (left > 0) timer = setTimeout(warn, left, false);
       if (isHeld === waits.isHeld || !isHeld && left > 0) return;
       waits.isHeld = isHeld;
@@ -1424,12 +1513,13 @@ var Client = class {
       if (--waits.count === 0) this.#waits.delete(shown);
     };
   }
-  /** @param {api.Claim[]} claims */
-  #holdsAnyOf(claims) {
-    for (const held of this.#holds.values()) {
-      if (held.some((a) => claims.some((b) => a.name === b.name))) return true;
+  /** @type {(claims: api.Claim[], change: number) => void} */
+  #countNames(claims, change) {
+    for (const { name } of claims) {
+      const count = (this.#heldNames.get(name) ?? 0) + change;
+      if (count > 0) this.#heldNames.set(name, count);
+      else this.#heldNames.delete(name);
     }
-    return false;
   }
 };
 var index_default = { Client, detach };

@@ -38,13 +38,15 @@ export class Client {
   #hasWarnedOfHeader = false;
   /** @type {Map<api.Lock, api.Claim[]>} */
   #holds = new Map();
+  /** @type {Map<string, number>} the number of those holds for each name */
+  #heldNames = new Map();
   /** @type {Map<string, {count: number, isHeld?: boolean}>} the waits for the same names, and the cause of their last warning */
   #waits = new Map();
 
   /** @param {api.ClientOptions} options */
   constructor(options = {}) {
     checkOptions(options, ["endpoints", "ttlMs", "timeoutMs", "owner", "caFile", "certFile", "keyFile", "tls", "tokenFile",
-      "accessToken", "dispatcher", "log"]);
+      "accessToken", "dispatcher", "fetch", "log"]);
     const {ttlMs = 10_000, owner = `${hostname()}:${process.pid}`, log = console.warn} = options;
     check(ttlMs > 0, "ttlMs must be positive, such as 10000");
     const {timeoutMs = Math.min(ttlMs, TIMEOUT_MS)} = options;
@@ -93,22 +95,27 @@ export class Client {
       onJeopardy: options.onJeopardy,
       onLost: (cause) => this.#log(`lockd: lost ${shown}: ${cause}`),
       onUnreleased: (cause) => this.#log(`lockd: ${shown} may stay locked until its TTL ends, because the release failed: ${cause}`),
+      onEnd: () => {
+        this.#holds.delete(lock);
+        this.#countNames(claims, -1);
+      },
       isUnused: () => unusedLocks.has(lock),
     }).catch((error) => {
       if (error?.code === "busy") error.message = `lock ${shown} is busy: ${WHY_BUSY}`;
       throw error;
     }).finally(endWait);
 
+    const releaseLease = held.release;
     let isReleased = false;
     const release = async () => {
       if (isReleased) return;
       isReleased = true;
-      await held.release();
+      await releaseLease();
     };
     /** @type {api.Lock} */
-    const lock = {...held, release, [Symbol.asyncDispose]: release};
+    const lock = Object.assign(held, {release, [Symbol.asyncDispose]: release});
     this.#holds.set(lock, claims);
-    lock.signal.addEventListener("abort", () => this.#holds.delete(lock));
+    this.#countNames(claims, 1);
     return lock;
   }
 
@@ -183,7 +190,7 @@ export class Client {
     const warn = (isFirst = true) => {
       const {problem = "no lockd node replies", heard} = this.#cluster;
       const left = WARNING_DELAY_MS - (heard?.() ?? Infinity);
-      const isHeld = isFirst && this.#holdsAnyOf(claims);
+      const isHeld = isFirst && claims.some(({name}) => this.#heldNames.has(name));
       if (left > 0) timer = setTimeout(warn, left, false);
       if (isHeld === waits.isHeld || (!isHeld && left > 0)) return;
       waits.isHeld = isHeld;
@@ -196,12 +203,13 @@ export class Client {
     };
   }
 
-  /** @param {api.Claim[]} claims */
-  #holdsAnyOf(claims) {
-    for (const held of this.#holds.values()) {
-      if (held.some((a) => claims.some((b) => a.name === b.name))) return true;
+  /** @type {(claims: api.Claim[], change: number) => void} */
+  #countNames(claims, change) {
+    for (const {name} of claims) {
+      const count = (this.#heldNames.get(name) ?? 0) + change;
+      if (count > 0) this.#heldNames.set(name, count);
+      else this.#heldNames.delete(name);
     }
-    return false;
   }
 }
 

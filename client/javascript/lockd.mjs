@@ -6,11 +6,10 @@ import dns from "node:dns";
 import http from "node:http";
 import https from "node:https";
 import os from "node:os";
+import timers from "node:timers";
 import {randomUUID} from "node:crypto";
 import {setImmediate} from "node:timers/promises";
-import {setMaxListeners} from "node:events";
 import {setTimeout as sleep} from "node:timers/promises";
-import {text} from "node:stream/consumers";
 import {types} from "node:util";
 import {urlToHttpOptions} from "node:url";
 
@@ -128,9 +127,12 @@ async function acquire(cluster, {wait_ms = 0, ...request}, waited, cancel) {
 
 const LOOKUP_MS = 150; // how long an attempt waits for a look-up, if the name has had addresses before
 const REFRESH_MS = 30_000; // between the look-ups of a name that no attempt needs yet
+const CHECK_MS = 1000; // between the checks whether such a look-up is due
 
 /** @type {Map<string, Host>} */
 const hosts = new Map();
+/** @type {WeakMap<string[], number>} for each list of endpoints, the time of its last check */
+const checks = new WeakMap();
 
 /** @type {(name: string) => dns.LookupAddress[]} */
 const knownAddresses = (name) => hosts.get(name)?.addresses ?? [];
@@ -181,6 +183,9 @@ function lookUpForSocket(name, {all, family}, done) {
 
 /** @type {(endpoints: string[]) => void} During a failover, it may be too late to learn the addresses of the other nodes. */
 function refreshAddresses(endpoints) {
+  const now = performance.now();
+  if (now - (checks.get(endpoints) ?? -Infinity) < CHECK_MS) return;
+  checks.set(endpoints, now);
   for (const name of endpoints.map(nameIn)) {
     if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
   }
@@ -258,15 +263,15 @@ class CallAttempt {
   }
 }
 
-/** @type {(given: RequestInit["headers"], deadline?: string, clusterId?: string) => Headers} */
+/** @type {(given: RequestInit["headers"], deadline?: string, clusterId?: string) => Record<string, string>} */
 function requestHeaders(given, deadline, clusterId) {
-  const headers = new Headers(given);
-  headers.set("Content-Type", "application/json");
-  headers.set("Accept-Encoding", "identity"); // Decompression would wait for libuv's thread pool.
-  headers.set("Cache-Control", "no-cache, no-store");
-  headers.set("Lockd-Attempt", randomUUID());
-  if (deadline) headers.set("Lockd-Not-After", deadline);
-  if (clusterId) headers.set("Lockd-Cluster", clusterId);
+  const headers = given ? Object.fromEntries(new Headers(given)) : {};
+  headers["content-type"] = "application/json";
+  headers["accept-encoding"] = "identity"; // Only `fetch` decompresses, and it would wait for libuv's thread pool.
+  headers["cache-control"] = "no-cache, no-store";
+  headers["lockd-attempt"] = randomUUID();
+  if (deadline) headers["lockd-not-after"] = deadline;
+  if (clusterId) headers["lockd-cluster"] = clusterId;
   return headers;
 }
 
@@ -289,11 +294,15 @@ function messageIn(content) {
   }
 }
 
-/** @type {(response: Response, hasLease: boolean) => Promise<any>} Returns the JSON of a final response, and throws for any other. */
+/** @type {(response: Reply, hasLease: boolean) => Promise<any>} Returns the JSON of a final response, and throws for any other. */
 async function readReply(response, hasLease) {
   const {status} = response;
   if (isTemporary(status, hasLease)) throw new Error(messageIn(await response.text()) || `status ${status}`);
-  return response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
+  try {
+    return JSON.parse(await response.text());
+  } catch (/** @type {any} */ cause) {
+    throw new Error(`status ${status}: ${cause.message}`);
+  }
 }
 
 // ==== core/call.mjs ====
@@ -318,9 +327,11 @@ async function call(cluster, path, body, limit, stop) {
 class Call {
   #cluster;
   #request;
-  #signal; // aborts when the call is done or stopped
+  #stop; // follows the caller's signal, which would warn of many listeners
   #ref; // whether the call's timers keep the process alive
-  #done = new AbortController();
+  #isDone; // whether it has a reply or is stopped
+  /** @type {Alarm | undefined} the wait for the next attempt */
+  #alarm;
   #elapsed = stopwatch();
   #arrival = new ArrivalMargin();
   #handshakes = new Handshakes();
@@ -328,8 +339,8 @@ class Call {
   #open = new Set();
   /** @type {Set<string>} the endpoints at which another cluster has replied to a request for a lease */
   #foreign = new Set();
-  /** The attempts, those of them that the cluster has surely not seen, and the transport's extra copies. */
-  #count = {attempts: 0, unsent: 0, copies: 0};
+  /** The attempts, and those of them that the cluster has surely not seen. */
+  #count = {attempts: 0, unsent: 0};
   /** @type {{reply?: any, problem?: string, error?: unknown}} the first final reply, and the last failure */
   #outcome = {};
 
@@ -340,62 +351,69 @@ class Call {
   constructor(cluster, request) {
     this.#cluster = cluster;
     this.#request = request;
-    this.#signal = AbortSignal.any([this.#done.signal, request.stop ?? this.#done.signal]);
-    setMaxListeners(1000, this.#signal); // Each recent attempt has a timer.
+    this.#stop = request.stop ? AbortSignal.any([request.stop]) : undefined;
+    this.#stop?.addEventListener("abort", this.#finish);
+    this.#isDone = Boolean(request.stop?.aborted);
     this.#ref = !(/** @type {Extras | undefined} */ (cluster.init))?.isDirect;
   }
 
   async run() {
     const cluster = this.#cluster;
-    const {path, body} = this.#request;
+    const {path, body, limit} = this.#request;
     // Reads and renewals do not disturb each other. Any other attempt takes the session away from the previous one.
     const mayOverlap = !body || path === "leases/renew";
     const timeout = attemptTimeout(cluster.ttl_ms, body?.poll_ms);
     const first = cluster.last ?? 0;
     const init = {...cluster.init};
     refreshAddresses(cluster.endpoints);
-    while (!this.#signal.aborted && this.#left() > 0) {
+    let elapsed = 0;
+    while (!this.#isDone && elapsed < limit) {
+      const left = limit - elapsed;
       const number = ++this.#count.attempts;
-      const attempt = new CallAttempt(cluster, {path, body, init, first, number, margin: this.#arrival.next(timeout, this.#left())});
+      const attempt = new CallAttempt(cluster, {path, body, init, first, number, margin: this.#arrival.next(timeout, left)});
       attempt.ended = this.#receive(attempt, this.#send(attempt, mayOverlap));
       if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
-      await this.#waitFor(attempt, nextAttemptDelay(cluster, {mayOverlap, timeout, number, elapsed: this.#elapsed()}));
+      await this.#waitFor(attempt, Math.min(left, nextAttemptDelay(cluster, {mayOverlap, timeout, number, elapsed})));
+      if (this.#isDone) break;
       const handshake = this.#handshakes.last;
-      if (handshake) await this.#waitFor(handshake.attempt, delayAfterHandshake(timeout, handshake.age()));
+      if (handshake) await this.#waitFor(handshake.attempt, Math.min(limit - this.#elapsed(), delayAfterHandshake(timeout, handshake.age())));
+      elapsed = this.#elapsed();
     }
     return this.#conclude();
   }
 
-  #left() {
-    return this.#request.limit - this.#elapsed();
-  }
-
   /** @type {(attempt: CallAttempt, ms: number) => Promise<unknown>} */
   #waitFor(attempt, ms) {
-    return Promise.race([attempt.ended, pause(Math.min(ms, this.#left()), {signal: this.#signal, ref: this.#ref})]);
+    if (this.#isDone) return Promise.resolve();
+    const alarm = new Alarm();
+    this.#alarm = alarm;
+    attempt.ended.then(() => alarm.ring());
+    return alarm.wait(ms, this.#ref);
   }
 
-  /** @type {(attempt: CallAttempt, mayOverlap: boolean) => Promise<Response>} */
+  /** @type {(attempt: CallAttempt, mayOverlap: boolean) => Promise<Reply>} */
   #send(attempt, mayOverlap) {
     /** @type {OnDial} */
     const onDial = (socket) => mayOverlap && this.#handshakes.monitor(attempt, socket);
+    const [oldest] = this.#open;
+    if (oldest && oldest.age() > SILENCE_MS) oldest.controller.abort();
     this.#open.add(attempt);
-    return (this.#cluster.send ?? send)(attempt.url, {...attempt.init, onDial, onCopy: () => this.#count.copies++}, attempt.round);
+    return (this.#cluster.send ?? send)(attempt.url, {...attempt.init, onDial}, attempt.round);
   }
 
-  /** @type {(attempt: CallAttempt, response: Promise<Response>) => Promise<void>} */
+  /** @type {(attempt: CallAttempt, response: Promise<Reply>) => Promise<void>} */
   async #receive(attempt, response) {
     try {
       await this.#onResponse(attempt, await response);
     } catch (error) {
       if (!attempt.controller.signal.aborted) await this.#onFailure(attempt, error);
+      attempt.controller.abort(); // The body may be unread.
     } finally {
       this.#open.delete(attempt);
-      attempt.controller.abort();
     }
   }
 
-  /** @type {(attempt: CallAttempt, response: Response) => Promise<void>} Throws if the attempt has failed. */
+  /** @type {(attempt: CallAttempt, response: Reply) => Promise<void>} Throws if the attempt has failed. */
   async #onResponse(attempt, response) {
     const {status, ok} = response;
     const nodeTime = Number(response.headers?.get("Lockd-Time"));
@@ -437,28 +455,35 @@ class Call {
     this.#outcome.reply ??= reply;
     Object.assign(this.#cluster, {last: attempt.index, heard: attempt.age, problem: undefined, unanswered: 0});
     if (this.#request.path === "leases/renew") this.#cluster.renewal_ms = attempt.age();
-    this.#done.abort();
+    this.#open.delete(attempt);
+    this.#finish();
   }
 
   /** @type {(attempt: CallAttempt, error: unknown) => Promise<void>} */
   async #onFailure(attempt, error) {
     this.#outcome.error = error;
     if (isUnsent(error)) this.#count.unsent++;
-    if (!this.#signal.aborted) {
+    if (!this.#isDone) {
       this.#outcome.problem = describeFailure(attempt.endpoint, error);
       this.#cluster.problem = this.#outcome.problem;
     }
-    if (this.#cluster.triesOnce) this.#done.abort();
-    else await sleep(FAILURE_PAUSE_MS, null, {ref: this.#ref});
+    if (this.#cluster.triesOnce) this.#finish();
+    else await pause(FAILURE_PAUSE_MS, {ref: this.#ref});
   }
 
+  #finish = () => {
+    this.#isDone = true;
+    this.#alarm?.ring();
+  };
+
   #conclude() {
-    this.#done.abort();
+    this.#isDone = true;
+    this.#stop?.removeEventListener("abort", this.#finish);
     for (const attempt of this.#open) attempt.controller.abort();
     const {body} = this.#request;
-    const {attempts, unsent, copies} = this.#count;
+    const {attempts, unsent} = this.#count;
     if (body && attempts > unsent) sentBodies.add(body);
-    return {...this.#outcome, attempts: attempts + copies - unsent};
+    return {...this.#outcome, attempts: attempts - unsent};
   }
 }
 
@@ -466,6 +491,7 @@ class Call {
 // Measures time on this machine, and waits.
 
 let uptimeTickMs = 1000; // The uptime has whole seconds if /proc/uptime is hidden, as with systemd's ProcSubset=pid.
+let lastReading = {steady: NaN, wall: NaN, uptime: NaN};
 
 /** A clock that runs while the machine sleeps. Only on Linux is the uptime known to do so. */
 function uptime() {
@@ -475,16 +501,46 @@ function uptime() {
   return 1000 * seconds;
 }
 
+function readClocks() {
+  lastReading = {steady: performance.now(), wall: Date.now(), uptime: uptime()};
+  return lastReading;
+}
+
 /** Counts milliseconds. The steady clock stops during sleep. The wall clock can be set, so it counts only within a tick of the uptime. */
-function stopwatch(steady = performance.now(), wall = Date.now(), start = uptime()) {
+function stopwatch() {
+  // The uptime comes from a file. A start can share a reading of the last millisecond, which only makes a lease end that much earlier.
+  const isRecent = Math.abs(performance.now() - lastReading.steady) < 1 && Math.abs(Date.now() - lastReading.wall) <= 1;
+  const start = isRecent ? lastReading : readClocks();
   return () => {
-    const coarse = uptime() - start;
-    return Math.max(performance.now() - steady, coarse - uptimeTickMs, Math.min(Date.now() - wall, coarse + uptimeTickMs));
+    const now = readClocks();
+    const coarse = now.uptime - start.uptime;
+    return Math.max(now.steady - start.steady, coarse - uptimeTickMs, Math.min(now.wall - start.wall, coarse + uptimeTickMs));
   };
 }
 
 /** @type {(ms: number, options: {signal?: AbortSignal, ref?: boolean}) => Promise<unknown>} Sleeps until `ms` pass or the signal aborts. */
 const pause = (ms, options) => sleep(Math.max(0, ms), null, options).catch(() => {});
+
+/** A pause that is usually cut short. An abort of `pause` costs a signal and an error with its stack. */
+class Alarm {
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer;
+  #resolve = () => {};
+
+  /** @type {(ms: number, ref?: boolean) => Promise<void>} Sleeps until `ms` pass or `ring` is called. */
+  wait(ms, ref = true) {
+    return new Promise((resolve) => {
+      this.#resolve = resolve;
+      this.#timer = timers.setTimeout(resolve, Math.max(0, ms));
+      if (!ref) this.#timer.unref();
+    });
+  }
+
+  ring() {
+    timers.clearTimeout(this.#timer);
+    this.#resolve();
+  }
+}
 
 // ==== core/cluster.mjs ====
 // The object that all modules share. It is a plain object, because a user of lockd.mjs writes it as a literal.
@@ -495,7 +551,7 @@ const pause = (ms, options) => sleep(Math.max(0, ms), null, options).catch(() =>
  * @property {number} ttl_ms
  * @property {number} [timeout_ms] how long a call waits for a reply, beyond the wait for a lock
  * @property {RequestInit} [init] the options of each `fetch`
- * @property {Send} [send] replaces the transport, for example to add credentials
+ * @property {Send} [send] wraps the transport, for example to add an agent or credentials
  * @property {(id: string) => unknown} [onFollow] called when the client moves to a new cluster
  * @property {(endpoint: string) => unknown} [onUnnamed] called if a grant or the refusal of an invalid request names no cluster
  * @property {boolean} [triesOnce] if set, a call ends with its first attempt
@@ -755,11 +811,7 @@ function isReplacement(id, replies, astrayMs) {
   return isMajority(named.length, replies.length) || astrayMs > FOLLOW_MS;
 }
 
-/**
- * If the machine of an endpoint is down, this keeps the process alive for 10 s, because `fetch` cannot abort a connect. A
- * connection of our own could be aborted, but it would miss the proxy, CA or credentials of the program's `fetch`.
- * @type {(cluster: Cluster, ask: Caller) => Promise<ProbeReplies>}
- */
+/** @type {(cluster: Cluster, ask: Caller) => Promise<ProbeReplies>} */
 async function askAllEndpoints(cluster, ask) {
   const done = new AbortController();
   const elapsed = stopwatch();
@@ -810,19 +862,28 @@ async function follow(cluster, id, mayBeQueued, ask) {
 /** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
 /** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
 /** @typedef {(cause: string) => void} Report */
-/** @typedef {{onJeopardy?: () => void, onLost?: Report, onUnreleased?: Report, isUnused?: () => boolean}} Listeners */
+/** @typedef {{onJeopardy?: () => void, onLost?: Report, onUnreleased?: Report, onEnd?: () => void, isUnused?: () => boolean}} Listeners */
 
 /**
  * Acquires a lock, and renews it until `release`, which throws the code "lost" if the lock was lost before.
  * @type {(cluster: Cluster, request: LockRequest, cancel?: AbortSignal, listeners?: Listeners) => Promise<Hold>}
  */
-async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnreleased, isUnused} = {}) {
+async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnreleased, onEnd, isUnused} = {}) {
   const waited = stopwatch();
   checkAcquire(cluster, request);
   const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel));
-  const lease = new Lease(cluster, request, grant, {onJeopardy, onLost, onUnreleased, isUnused});
+  const lease = new Lease(cluster, request, grant, {onJeopardy, onLost, onUnreleased, onEnd, isUnused});
   const {token, fence_floor: fenceFloor, previous} = grant;
-  return {token, fenceFloor, previous, signal: lease.signal, held: () => lease.held(), release: () => lease.release()};
+  return {
+    token,
+    fenceFloor,
+    previous,
+    get signal() {
+      return lease.signal;
+    },
+    held: () => lease.held(),
+    release: () => lease.release(),
+  };
 }
 
 /** @type {(cluster: Cluster, request: LockRequest) => void} */
@@ -837,8 +898,11 @@ function checkAcquire(cluster, request) {
 
 /** A lease ends once: by a loss or by its release. Its signal then aborts. */
 class Lease {
-  #ended = new AbortController();
-  signal = this.#ended.signal;
+  /** @type {string | Error & {code?: string} | undefined} why it has ended */
+  #cause;
+  /** @type {AbortController | undefined} */
+  #ended;
+  #alarm = new Alarm(); // for the next renewal
   #cluster;
   #request;
   #grant; // with the `age` and `ttl_ms` of the last renewal
@@ -860,10 +924,22 @@ class Lease {
     this.#renewUntilEnd().catch((error) => this.#lose(error));
   }
 
+  /** It is created on demand, because a signal and its error are a large part of the cost of a short hold. */
+  get signal() {
+    this.#ended ??= new AbortController();
+    if (this.#cause && !this.#ended.signal.aborted) this.#abortSignal();
+    return this.#ended.signal;
+  }
+
+  #abortSignal() {
+    this.#ended?.abort(failure("lost", "the lock was lost", this.#cause));
+  }
+
   held() {
+    if (this.#cause) return false;
     const hasTime = this.#left() > 0;
     if (!hasTime) this.#lose(this.#isNearMaxHold() ? "the maximum hold time has passed" : "the lease has expired");
-    return !this.signal.aborted;
+    return hasTime;
   }
 
   async release() {
@@ -898,32 +974,34 @@ class Lease {
   }
 
   async #renewUntilEnd() {
-    const {signal} = this;
     const {lease} = this.#grant;
     const {onJeopardy} = this.#listeners;
-    for (;;) {
-      const untilRenewal = this.#cluster.ttl_ms / 4 - this.#grant.age();
-      const untilExpiry = this.#left() + 2; // A timer can end early.
-      await sleep(Math.max(0, Math.min(untilRenewal, untilExpiry)), null, {signal});
+    while (!this.#cause) {
+      const expiry = usableTime(this.#grant.ttl_ms) + 2; // A timer can end early.
+      await this.#alarm.wait(Math.min(this.#cluster.ttl_ms / 4, expiry) - this.#grant.age());
       if (!this.held()) return;
       const warning = setTimeout(() => {
         if (this.held()) onJeopardy?.();
       }, this.#left() / 2);
-      const renewal = await call(this.#cluster, "leases/renew", {lease}, this.#left(), signal).finally(() => clearTimeout(warning));
+      const renewal = await call(this.#cluster, "leases/renew", {lease}, this.#left(), this.signal).finally(() => clearTimeout(warning));
       if (this.held()) Object.assign(this.#grant, renewal);
     }
   }
 
   /** @param {string | Error} cause */
   #end(cause) {
-    if (this.signal.aborted) return;
+    if (this.#cause) return;
+    const {onEnd} = this.#listeners;
+    this.#cause = cause;
     this.#cluster.holds = Number(this.#cluster.holds) - 1;
-    this.#ended.abort(failure("lost", "the lock was lost", cause));
+    this.#alarm.ring();
+    onEnd?.();
+    this.#abortSignal();
   }
 
   /** @param {string | Error} cause */
   #lose(cause) {
-    if (this.signal.aborted) return;
+    if (this.#cause) return;
     this.#end(cause);
     const {onLost} = this.#listeners;
     onLost?.(typeof cause === "string" ? cause : cause.message);
@@ -934,7 +1012,7 @@ class Lease {
     const {isUnused} = this.#listeners;
     if (isUnused?.()) return "unused";
     // After a 410, the cluster knows how the lease has ended, and a plain release confirms a revocation.
-    const isEndedByCluster = this.signal.reason.cause?.code === "lost";
+    const isEndedByCluster = typeof this.#cause === "object" && this.#cause.code === "lost";
     return this.#isComplete || isEndedByCluster ? undefined : "lost";
   }
 
@@ -976,7 +1054,7 @@ async function retryInBackground(cluster, operation, tick) {
   const isDirect = tick % FETCH_EVERY !== 0;
   /** @type {RequestInit & Extras} */
   const init = {...cluster.init, isDirect};
-  if (isDirect && init.dispatcher) return true;
+  if (isDirect && (init.dispatcher || init.fetch)) return true;
   // While the outage lasts, a direct tick sends only one request. The other ticks let none starve.
   const first = firstRetries.get(cluster.endpoints);
   if (isDirect && first?.tick === tick && await meetsOutage(first.result)) return true;
@@ -1052,6 +1130,7 @@ async function undo(cluster, body, grant) {
 
 const CONFIRM_MS = 10_000; // how long a caller that vanishes during its wait can block the lock
 const FAILURE_PAUSE_MS = 100; // between an attempt that has failed and the next one
+const SILENCE_MS = 300_000; // how long a silent attempt stays open. An unlimited wait would otherwise collect connections.
 const OVERLAP_MS = 500; // Behind a load balancer, several attempts in a row can reach one frozen node.
 const CONNECT_MS = 100; // Each overlapping attempt opens a connection. A TLS handshake can take this long on a busy machine.
 const REACHED = 0.6; // The part of an attempt's timeout that follows a handshake. The node may be cut off from the others.
@@ -1084,115 +1163,109 @@ function nextAttemptDelay({triesOnce, renewal_ms = 0, unanswered = 0}, {mayOverl
 const delayAfterHandshake = (timeout, handshakeAge) => REACHED * timeout - handshakeAge;
 
 // ==== core/transport.mjs ====
-// Carries one HTTP request: through `fetch`, through the user's dispatcher, or over a connection of our own.
+// Carries one HTTP request: through an agent of `node:http`, through the program's dispatcher, or through `fetch`.
 
 /** @typedef {(socket: import("node:net").Socket) => unknown} OnDial */
 /**
  * @typedef {object} Extras
  * @property {any} [dispatcher] an Agent of undici
+ * @property {typeof fetch} [fetch] the program's own `fetch`, which no request bypasses
  * @property {string} [endpoint] the endpoint with its password, which the URL lacks
- * @property {boolean} [isDirect] if set, the request bypasses `fetch` and does not keep the process alive
- * @property {OnDial} [onDial] called when the TLS agent opens a connection
- * @property {() => unknown} [onCopy] called when the request is sent a second time
+ * @property {boolean} [isDirect] if set, the request bypasses the global `fetch` and does not keep the process alive
+ * @property {OnDial} [onDial] called when the agent opens a TLS connection
  */
-/** @typedef {RequestInit & Extras & {headers: Headers, signal: AbortSignal}} Attempt the options of one request */
-/** @typedef {(url: string, init: Attempt, round: number, agent?: https.Agent) => Promise<Response>} Send */
+/** @typedef {Omit<RequestInit, "headers"> & Extras & {headers: Record<string, string>, signal: AbortSignal}} Attempt the options of one request */
+/** @typedef {Pick<Response, "status" | "ok" | "text"> & {headers: Pick<Headers, "get">}} Reply a `Response`, or a cheaper stand-in */
+/** @typedef {(url: string, init: Attempt, round: number, agent?: http.Agent) => Promise<Reply>} Send */
 
-/** @type {(status: number, content: string, headers?: Record<string, string>) => Response} */
-function toResponse(status, content, {"lockd-time": time = "", "lockd-cluster": id = ""} = {}) {
-  return new Response(content || null, {status, headers: {"Lockd-Time": time, "Lockd-Cluster": id}});
+/** @type {(status: number, headers: Record<string, any>, content: string) => Reply} */
+function toReply(status, headers, content) {
+  return {status, ok: status < 300, headers: {get: (name) => headers[name.toLowerCase()] ?? null}, text: async () => content};
+}
+
+/** @type {(url: string, init: Attempt) => Promise<Reply>} */
+async function sendWithFetch(url, {fetch = globalThis.fetch, ...init}) {
+  return fetch(url, {...init, headers: new Headers(init.headers)});
 }
 
 /**
- * Like `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
- * @type {(url: string, init: Attempt, address?: string) => Promise<Response>}
+ * Avoids `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
+ * @type {(url: string, init: Attempt, address?: string) => Promise<Reply>}
  */
 async function dispatch(url, init, address) {
   const {dispatcher, method, body, signal} = init;
-  if (!dispatcher?.request) return fetch(url, init);
+  if (!dispatcher.request) return sendWithFetch(url, init);
   const target = new URL(url);
-  const headers = Object.fromEntries(init.headers);
-  if (address) {
-    headers.host = target.host;
-    target.hostname = address.includes(":") ? `[${address}]` : address;
-  }
+  const headers = address ? {...init.headers, host: target.host} : init.headers;
+  if (address) target.hostname = address.includes(":") ? `[${address}]` : address;
   const response = await dispatcher.request({origin: target.origin, path: target.pathname + target.search, method, headers, body, signal});
   const status = response.statusCode;
   const content = await response.body.text();
-  return status >= 300 && status < 400 ? fetch(url, init) : toResponse(status, content, response.headers);
+  return status >= 300 && status < 400 ? sendWithFetch(url, init) : toReply(status, response.headers, content);
 }
 
-/**
- * Sends a request without `fetch`, which can neither be given an address nor report a handshake.
- * @type {(url: string, init: Attempt, agent?: https.Agent, address?: string) => Promise<Response>}
- */
-async function sendDirectly(url, init, agent, address) {
-  const {protocol, host, hostname} = new URL(url);
-  if (init.dispatcher) return dispatch(url, init, address ?? knownAddresses(hostname)[0]?.address);
-  const {auth} = urlToHttpOptions(new URL(init.endpoint ?? url));
-  // An abort just after the reply would still close the connection, which the next request needs.
-  const untilReply = new AbortController();
-  const abort = () => untilReply.abort();
-  init.signal.throwIfAborted();
-  init.signal.addEventListener("abort", abort);
-  const headers = {...Object.fromEntries(init.headers), host};
-  /** @type {https.RequestOptions} */
-  const options = {method: init.method, headers, auth, lookup: lookUpForSocket, signal: untilReply.signal, agent: agent ?? false};
-  if (address) options.hostname = address;
-  const response = await new Promise((resolve, reject) => {
-    const request = (protocol === "https:" ? https : http).request(url, options, resolve);
-    request.on("socket", (socket) => {
-      if (agent && !request.reusedSocket) init.onDial?.(socket);
-      if (!agent && init.isDirect) socket.unref();
+/** @type {(url: string, init: Attempt, agent: http.Agent | false, address?: string) => Promise<Reply>} */
+function sendWithHttp(url, {method, headers, body, signal, endpoint, isDirect, onDial}, agent, address) {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted();
+    const {protocol, host, hostname, port, pathname, search} = new URL(url);
+    const request = (protocol === "https:" ? https : http).request({
+      hostname: address ?? hostname.replace(/^\[|\]$/g, ""), port, path: pathname + search, method, agent,
+      headers: {"user-agent": "node", ...headers, host}, // Some firewalls refuse a request without a user agent.
+      auth: endpoint?.includes("@") ? urlToHttpOptions(new URL(endpoint)).auth : undefined,
+      lookup: lookUpForSocket,
     });
-    request.on("error", reject);
-    request.end(init.body);
+    const abort = () => request.destroy();
+    signal.addEventListener("abort", abort);
+    request.on("socket", (socket) => {
+      if (agent && protocol === "https:" && !request.reusedSocket) onDial?.(socket);
+      if (isDirect) socket.unref();
+    });
+    request.on("response", (response) => {
+      let content = "";
+      response.setEncoding("utf8").on("error", reject).on("data", (chunk) => {
+        content += chunk;
+      }).on("end", () => {
+        signal.removeEventListener("abort", abort); // The next request needs the connection.
+        resolve(toReply(Number(response.statusCode), response.headers, content));
+      });
+    });
+    request.on("error", reject).end(body);
   });
-  const status = response.statusCode;
-  const content = await text(response);
-  init.signal.removeEventListener("abort", abort);
-  // The program's `fetch` may add credentials, so only its refusal is final.
-  if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname}`);
-  return toResponse(status, content, response.headers);
+}
+
+/** @type {(url: string, init: Attempt, address?: string) => Promise<Reply>} The global `fetch` cannot be given an address. */
+async function bypassFetch(url, init, address) {
+  const reply = await sendWithHttp(url, init, false, address);
+  // That `fetch` may add credentials, so only its own refusal is final.
+  if ([401, 403].includes(reply.status)) throw new Error(`status ${reply.status} from ${address ?? new URL(url).hostname}`);
+  return reply;
 }
 
 /**
- * Sends a request by name, and also to a known address if the look-up stalls. Only a success of the copy counts.
- * @type {(url: string, init: Attempt, name: string) => Promise<Response>}
+ * Returns an address of the URL's host name, if the name has several or its look-up fails. A connection by name always
+ * takes the first address that accepts it, even a frozen one. A dispatcher may route by name, so only a failure overrides it.
+ * @type {(url: string, init: Attempt, turn: number) => Promise<string | undefined>}
  */
-function sendWithCopy(url, init, name) {
-  const first = dispatch(url, init);
-  const sendCopy = async () => {
-    await sleep(LOOKUP_MS, null, {signal: init.signal});
-    const {isStale} = await lookUp(name);
-    if (!isStale) return first;
-    init.onCopy?.();
-    const response = await sendDirectly(url, init);
-    return response.ok ? response : first;
-  };
-  return Promise.any([first, sendCopy()]).catch(() => first);
+async function chooseAddress(url, {dispatcher}, turn) {
+  const name = nameIn(url);
+  if (!name || knownAddresses(name).length === 0) return undefined;
+  const {addresses: all, isStale} = await lookUp(name);
+  const addresses = all.filter(({family}) => family === all[0].family);
+  return isStale || (addresses.length > 1 && !dispatcher) ? addresses[turn % addresses.length].address : undefined;
 }
 
 /**
- * Sends one attempt. Without an `agent`, it prefers `fetch` or the dispatcher, which know the program's CAs and proxies.
- * But they need a look-up, and always take the first address that accepts a connection, even a frozen one. So even rounds
- * take the addresses in turn, and a renewal or release that waits for a look-up is also sent to a known address.
+ * Sends one attempt. Without an `agent`, a dispatcher or the program's `fetch`, it uses the global `fetch`, as lockd.mjs does.
+ * Odd rounds connect by name, and even rounds take the addresses of that name in turn.
  * @type {Send}
  */
 async function send(url, init, round, agent) {
-  if (init.isDirect && !agent) return sendDirectly(url, init);
-  const name = nameIn(url);
-  const sendByName = () => (agent ? sendDirectly(url, init, agent) : dispatch(url, init));
-  if (!name || knownAddresses(name).length === 0) return sendByName();
-  if (round % 2 !== 0) {
-    const needsCopy = !agent && /\/leases\/(renew|release)$/.test(url);
-    return needsCopy ? sendWithCopy(url, init, name) : sendByName();
-  }
-  const {addresses: all, isStale} = await lookUp(name);
-  const addresses = all.filter(({family}) => family === all[0].family);
-  const mayChoose = agent || !init.dispatcher || isStale;
-  if (mayChoose && addresses.length > 1) return sendDirectly(url, init, agent, addresses[round / 2 % addresses.length].address);
-  return isStale ? sendDirectly(url, init, agent) : sendByName();
+  if (init.fetch) return sendWithFetch(url, init);
+  const address = round % 2 === 0 ? await chooseAddress(url, init, round / 2) : undefined;
+  if (agent) return sendWithHttp(url, init, agent, address);
+  if (init.dispatcher) return dispatch(url, init, address);
+  return address || init.isDirect ? bypassFetch(url, init, address) : sendWithFetch(url, init);
 }
 
 export {call};

@@ -14,13 +14,13 @@ export function check(isValid, message) {
 
 /** @type {(options: unknown, known: string[]) => void} */
 export function checkOptions(options, known) {
-  check(options && typeof options === "object", `the options must be an object, with any of: ${known.join(", ")}`);
+  if (!options || typeof options !== "object") throw failure("invalid", `the options must be an object, with any of: ${known.join(", ")}`);
   for (const [key, value] of Object.entries(options)) {
-    check(known.includes(key), `${key} is not an option; the options are: ${known.join(", ")}`);
+    if (!known.includes(key)) throw failure("invalid", `${key} is not an option; the options are: ${known.join(", ")}`);
     if (value === undefined || !/Ms$|^of$|^permits$/.test(key)) continue;
     // JSON would turn NaN and Infinity into null, which means "absent".
     const isNumber = key === "waitMs" ? typeof value === "number" : Number.isInteger(value);
-    check(isNumber && value >= 0, `${key} must be a whole number that is not negative, but is ${inspect(value)}`);
+    if (!(isNumber && value >= 0)) throw failure("invalid", `${key} must be a whole number that is not negative, but is ${inspect(value)}`);
   }
 }
 

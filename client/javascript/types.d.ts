@@ -24,6 +24,8 @@ export interface ClientOptions {
   accessToken?: string;
   /** An `Agent` of undici 6, 7 or 8, which makes the connections and has its own TLS settings. */
   dispatcher?: object;
+  /** Sends all requests instead of `node:http`, with TLS settings of its own. It gets the `dispatcher`, if there is one. */
+  fetch?: (url: string, init: any) => Promise<unknown>;
   /** Gets the warnings. The default is `console.warn`. */
   log?: (message: string) => void;
 }

@@ -5,11 +5,14 @@ import {failure} from "./errors.mjs";
 
 /** @typedef {{addresses: dns.LookupAddress[], age: () => number, error?: unknown, pending?: Promise<unknown>}} Host */
 
-export const LOOKUP_MS = 150; // how long an attempt waits for a look-up, if the name has had addresses before
+const LOOKUP_MS = 150; // how long an attempt waits for a look-up, if the name has had addresses before
 const REFRESH_MS = 30_000; // between the look-ups of a name that no attempt needs yet
+const CHECK_MS = 1000; // between the checks whether such a look-up is due
 
 /** @type {Map<string, Host>} */
 const hosts = new Map();
+/** @type {WeakMap<string[], number>} for each list of endpoints, the time of its last check */
+const checks = new WeakMap();
 
 /** @type {(name: string) => dns.LookupAddress[]} */
 export const knownAddresses = (name) => hosts.get(name)?.addresses ?? [];
@@ -60,6 +63,9 @@ export function lookUpForSocket(name, {all, family}, done) {
 
 /** @type {(endpoints: string[]) => void} During a failover, it may be too late to learn the addresses of the other nodes. */
 export function refreshAddresses(endpoints) {
+  const now = performance.now();
+  if (now - (checks.get(endpoints) ?? -Infinity) < CHECK_MS) return;
+  checks.set(endpoints, now);
   for (const name of endpoints.map(nameIn)) {
     if (name && (hosts.get(name)?.age() ?? Infinity) > REFRESH_MS) lookUp(name);
   }

@@ -7,6 +7,7 @@ import {expectedCluster} from "./identity.mjs";
 import {chooseEndpoint} from "./schedule.mjs";
 
 /** @import {Cluster} from "./cluster.mjs" */
+/** @import {Reply} from "./transport.mjs" */
 
 export class CallAttempt {
   age = stopwatch(); // A lease counts from the moment at which its request was sent.
@@ -42,15 +43,15 @@ export class CallAttempt {
   }
 }
 
-/** @type {(given: RequestInit["headers"], deadline?: string, clusterId?: string) => Headers} */
+/** @type {(given: RequestInit["headers"], deadline?: string, clusterId?: string) => Record<string, string>} */
 function requestHeaders(given, deadline, clusterId) {
-  const headers = new Headers(given);
-  headers.set("Content-Type", "application/json");
-  headers.set("Accept-Encoding", "identity"); // Decompression would wait for libuv's thread pool.
-  headers.set("Cache-Control", "no-cache, no-store");
-  headers.set("Lockd-Attempt", randomUUID());
-  if (deadline) headers.set("Lockd-Not-After", deadline);
-  if (clusterId) headers.set("Lockd-Cluster", clusterId);
+  const headers = given ? Object.fromEntries(new Headers(given)) : {};
+  headers["content-type"] = "application/json";
+  headers["accept-encoding"] = "identity"; // Only `fetch` decompresses, and it would wait for libuv's thread pool.
+  headers["cache-control"] = "no-cache, no-store";
+  headers["lockd-attempt"] = randomUUID();
+  if (deadline) headers["lockd-not-after"] = deadline;
+  if (clusterId) headers["lockd-cluster"] = clusterId;
   return headers;
 }
 
@@ -73,9 +74,13 @@ function messageIn(content) {
   }
 }
 
-/** @type {(response: Response, hasLease: boolean) => Promise<any>} Returns the JSON of a final response, and throws for any other. */
+/** @type {(response: Reply, hasLease: boolean) => Promise<any>} Returns the JSON of a final response, and throws for any other. */
 export async function readReply(response, hasLease) {
   const {status} = response;
   if (isTemporary(status, hasLease)) throw new Error(messageIn(await response.text()) || `status ${status}`);
-  return response.json().catch((cause) => Promise.reject(new Error(`status ${status}: ${cause.message}`)));
+  try {
+    return JSON.parse(await response.text());
+  } catch (/** @type {any} */ cause) {
+    throw new Error(`status ${status}: ${cause.message}`);
+  }
 }

@@ -1,18 +1,16 @@
 // Repeats one request at one endpoint after another, until a node gives a final reply.
-import {setMaxListeners} from "node:events";
-import {setTimeout as sleep} from "node:timers/promises";
 import {refreshAddresses} from "./addresses.mjs";
 import {ArrivalMargin} from "./arrival.mjs";
 import {CallAttempt, isUnsent, readReply} from "./attempt.mjs";
-import {pause, stopwatch} from "./clock.mjs";
+import {Alarm, pause, stopwatch} from "./clock.mjs";
 import {describeFailure, failure, outage, withoutPassword} from "./errors.mjs";
 import {Handshakes} from "./handshakes.mjs";
 import {follow, isMajority, noteCluster} from "./identity.mjs";
-import {FAILURE_PAUSE_MS, attemptTimeout, delayAfterHandshake, nextAttemptDelay} from "./schedule.mjs";
+import {FAILURE_PAUSE_MS, SILENCE_MS, attemptTimeout, delayAfterHandshake, nextAttemptDelay} from "./schedule.mjs";
 import {send} from "./transport.mjs";
 
 /** @import {Cluster} from "./cluster.mjs" */
-/** @import {Extras, OnDial} from "./transport.mjs" */
+/** @import {Extras, OnDial, Reply} from "./transport.mjs" */
 
 /** @type {WeakSet<object>} the bodies that may have reached a node */
 export const sentBodies = new WeakSet();
@@ -33,9 +31,11 @@ export async function call(cluster, path, body, limit, stop) {
 class Call {
   #cluster;
   #request;
-  #signal; // aborts when the call is done or stopped
+  #stop; // follows the caller's signal, which would warn of many listeners
   #ref; // whether the call's timers keep the process alive
-  #done = new AbortController();
+  #isDone; // whether it has a reply or is stopped
+  /** @type {Alarm | undefined} the wait for the next attempt */
+  #alarm;
   #elapsed = stopwatch();
   #arrival = new ArrivalMargin();
   #handshakes = new Handshakes();
@@ -43,8 +43,8 @@ class Call {
   #open = new Set();
   /** @type {Set<string>} the endpoints at which another cluster has replied to a request for a lease */
   #foreign = new Set();
-  /** The attempts, those of them that the cluster has surely not seen, and the transport's extra copies. */
-  #count = {attempts: 0, unsent: 0, copies: 0};
+  /** The attempts, and those of them that the cluster has surely not seen. */
+  #count = {attempts: 0, unsent: 0};
   /** @type {{reply?: any, problem?: string, error?: unknown}} the first final reply, and the last failure */
   #outcome = {};
 
@@ -55,62 +55,69 @@ class Call {
   constructor(cluster, request) {
     this.#cluster = cluster;
     this.#request = request;
-    this.#signal = AbortSignal.any([this.#done.signal, request.stop ?? this.#done.signal]);
-    setMaxListeners(1000, this.#signal); // Each recent attempt has a timer.
+    this.#stop = request.stop ? AbortSignal.any([request.stop]) : undefined;
+    this.#stop?.addEventListener("abort", this.#finish);
+    this.#isDone = Boolean(request.stop?.aborted);
     this.#ref = !(/** @type {Extras | undefined} */ (cluster.init))?.isDirect;
   }
 
   async run() {
     const cluster = this.#cluster;
-    const {path, body} = this.#request;
+    const {path, body, limit} = this.#request;
     // Reads and renewals do not disturb each other. Any other attempt takes the session away from the previous one.
     const mayOverlap = !body || path === "leases/renew";
     const timeout = attemptTimeout(cluster.ttl_ms, body?.poll_ms);
     const first = cluster.last ?? 0;
     const init = {...cluster.init};
     refreshAddresses(cluster.endpoints);
-    while (!this.#signal.aborted && this.#left() > 0) {
+    let elapsed = 0;
+    while (!this.#isDone && elapsed < limit) {
+      const left = limit - elapsed;
       const number = ++this.#count.attempts;
-      const attempt = new CallAttempt(cluster, {path, body, init, first, number, margin: this.#arrival.next(timeout, this.#left())});
+      const attempt = new CallAttempt(cluster, {path, body, init, first, number, margin: this.#arrival.next(timeout, left)});
       attempt.ended = this.#receive(attempt, this.#send(attempt, mayOverlap));
       if (mayOverlap) cluster.unanswered = (cluster.unanswered ?? 0) + 1;
-      await this.#waitFor(attempt, nextAttemptDelay(cluster, {mayOverlap, timeout, number, elapsed: this.#elapsed()}));
+      await this.#waitFor(attempt, Math.min(left, nextAttemptDelay(cluster, {mayOverlap, timeout, number, elapsed})));
+      if (this.#isDone) break;
       const handshake = this.#handshakes.last;
-      if (handshake) await this.#waitFor(handshake.attempt, delayAfterHandshake(timeout, handshake.age()));
+      if (handshake) await this.#waitFor(handshake.attempt, Math.min(limit - this.#elapsed(), delayAfterHandshake(timeout, handshake.age())));
+      elapsed = this.#elapsed();
     }
     return this.#conclude();
   }
 
-  #left() {
-    return this.#request.limit - this.#elapsed();
-  }
-
   /** @type {(attempt: CallAttempt, ms: number) => Promise<unknown>} */
   #waitFor(attempt, ms) {
-    return Promise.race([attempt.ended, pause(Math.min(ms, this.#left()), {signal: this.#signal, ref: this.#ref})]);
+    if (this.#isDone) return Promise.resolve();
+    const alarm = new Alarm();
+    this.#alarm = alarm;
+    attempt.ended.then(() => alarm.ring());
+    return alarm.wait(ms, this.#ref);
   }
 
-  /** @type {(attempt: CallAttempt, mayOverlap: boolean) => Promise<Response>} */
+  /** @type {(attempt: CallAttempt, mayOverlap: boolean) => Promise<Reply>} */
   #send(attempt, mayOverlap) {
     /** @type {OnDial} */
     const onDial = (socket) => mayOverlap && this.#handshakes.monitor(attempt, socket);
+    const [oldest] = this.#open;
+    if (oldest && oldest.age() > SILENCE_MS) oldest.controller.abort();
     this.#open.add(attempt);
-    return (this.#cluster.send ?? send)(attempt.url, {...attempt.init, onDial, onCopy: () => this.#count.copies++}, attempt.round);
+    return (this.#cluster.send ?? send)(attempt.url, {...attempt.init, onDial}, attempt.round);
   }
 
-  /** @type {(attempt: CallAttempt, response: Promise<Response>) => Promise<void>} */
+  /** @type {(attempt: CallAttempt, response: Promise<Reply>) => Promise<void>} */
   async #receive(attempt, response) {
     try {
       await this.#onResponse(attempt, await response);
     } catch (error) {
       if (!attempt.controller.signal.aborted) await this.#onFailure(attempt, error);
+      attempt.controller.abort(); // The body may be unread.
     } finally {
       this.#open.delete(attempt);
-      attempt.controller.abort();
     }
   }
 
-  /** @type {(attempt: CallAttempt, response: Response) => Promise<void>} Throws if the attempt has failed. */
+  /** @type {(attempt: CallAttempt, response: Reply) => Promise<void>} Throws if the attempt has failed. */
   async #onResponse(attempt, response) {
     const {status, ok} = response;
     const nodeTime = Number(response.headers?.get("Lockd-Time"));
@@ -152,27 +159,34 @@ class Call {
     this.#outcome.reply ??= reply;
     Object.assign(this.#cluster, {last: attempt.index, heard: attempt.age, problem: undefined, unanswered: 0});
     if (this.#request.path === "leases/renew") this.#cluster.renewal_ms = attempt.age();
-    this.#done.abort();
+    this.#open.delete(attempt);
+    this.#finish();
   }
 
   /** @type {(attempt: CallAttempt, error: unknown) => Promise<void>} */
   async #onFailure(attempt, error) {
     this.#outcome.error = error;
     if (isUnsent(error)) this.#count.unsent++;
-    if (!this.#signal.aborted) {
+    if (!this.#isDone) {
       this.#outcome.problem = describeFailure(attempt.endpoint, error);
       this.#cluster.problem = this.#outcome.problem;
     }
-    if (this.#cluster.triesOnce) this.#done.abort();
-    else await sleep(FAILURE_PAUSE_MS, null, {ref: this.#ref});
+    if (this.#cluster.triesOnce) this.#finish();
+    else await pause(FAILURE_PAUSE_MS, {ref: this.#ref});
   }
 
+  #finish = () => {
+    this.#isDone = true;
+    this.#alarm?.ring();
+  };
+
   #conclude() {
-    this.#done.abort();
+    this.#isDone = true;
+    this.#stop?.removeEventListener("abort", this.#finish);
     for (const attempt of this.#open) attempt.controller.abort();
     const {body} = this.#request;
-    const {attempts, unsent, copies} = this.#count;
+    const {attempts, unsent} = this.#count;
     if (body && attempts > unsent) sentBodies.add(body);
-    return {...this.#outcome, attempts: attempts + copies - unsent};
+    return {...this.#outcome, attempts: attempts - unsent};
   }
 }

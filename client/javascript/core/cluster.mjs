@@ -8,7 +8,7 @@
  * @property {number} ttl_ms
  * @property {number} [timeout_ms] how long a call waits for a reply, beyond the wait for a lock
  * @property {RequestInit} [init] the options of each `fetch`
- * @property {Send} [send] replaces the transport, for example to add credentials
+ * @property {Send} [send] wraps the transport, for example to add an agent or credentials
  * @property {(id: string) => unknown} [onFollow] called when the client moves to a new cluster
  * @property {(endpoint: string) => unknown} [onUnnamed] called if a grant or the refusal of an invalid request names no cluster
  * @property {boolean} [triesOnce] if set, a call ends with its first attempt

@@ -56,11 +56,7 @@ export function isReplacement(id, replies, astrayMs) {
   return isMajority(named.length, replies.length) || astrayMs > FOLLOW_MS;
 }
 
-/**
- * If the machine of an endpoint is down, this keeps the process alive for 10 s, because `fetch` cannot abort a connect. A
- * connection of our own could be aborted, but it would miss the proxy, CA or credentials of the program's `fetch`.
- * @type {(cluster: Cluster, ask: Caller) => Promise<ProbeReplies>}
- */
+/** @type {(cluster: Cluster, ask: Caller) => Promise<ProbeReplies>} */
 async function askAllEndpoints(cluster, ask) {
   const done = new AbortController();
   const elapsed = stopwatch();

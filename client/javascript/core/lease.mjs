@@ -1,8 +1,7 @@
 // Holds a granted lock: renews its lease, reports its loss, and releases it.
-import {setTimeout as sleep} from "node:timers/promises";
 import {acquire, usableTime} from "./acquire.mjs";
 import {call} from "./call.mjs";
-import {pause, stopwatch} from "./clock.mjs";
+import {Alarm, pause, stopwatch} from "./clock.mjs";
 import {inTurn} from "./crowds.mjs";
 import {failure, outage, refusePasswords, withoutPassword} from "./errors.mjs";
 import {RELEASE_MS, giveBack} from "./release.mjs";
@@ -15,19 +14,28 @@ import {CONFIRM_MS} from "./schedule.mjs";
 /** @typedef {{token: string, signal: AbortSignal, held: () => boolean}} Lock */
 /** @typedef {Lock & {fenceFloor: string, previous: string, release: () => Promise<void>}} Hold */
 /** @typedef {(cause: string) => void} Report */
-/** @typedef {{onJeopardy?: () => void, onLost?: Report, onUnreleased?: Report, isUnused?: () => boolean}} Listeners */
+/** @typedef {{onJeopardy?: () => void, onLost?: Report, onUnreleased?: Report, onEnd?: () => void, isUnused?: () => boolean}} Listeners */
 
 /**
  * Acquires a lock, and renews it until `release`, which throws the code "lost" if the lock was lost before.
  * @type {(cluster: Cluster, request: LockRequest, cancel?: AbortSignal, listeners?: Listeners) => Promise<Hold>}
  */
-export async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnreleased, isUnused} = {}) {
+export async function hold(cluster, request, cancel, {onJeopardy, onLost, onUnreleased, onEnd, isUnused} = {}) {
   const waited = stopwatch();
   checkAcquire(cluster, request);
   const grant = await inTurn(cluster, request, cancel, () => acquire(cluster, request, waited, cancel));
-  const lease = new Lease(cluster, request, grant, {onJeopardy, onLost, onUnreleased, isUnused});
+  const lease = new Lease(cluster, request, grant, {onJeopardy, onLost, onUnreleased, onEnd, isUnused});
   const {token, fence_floor: fenceFloor, previous} = grant;
-  return {token, fenceFloor, previous, signal: lease.signal, held: () => lease.held(), release: () => lease.release()};
+  return {
+    token,
+    fenceFloor,
+    previous,
+    get signal() {
+      return lease.signal;
+    },
+    held: () => lease.held(),
+    release: () => lease.release(),
+  };
 }
 
 /** @type {(cluster: Cluster, request: LockRequest) => void} */
@@ -42,8 +50,11 @@ function checkAcquire(cluster, request) {
 
 /** A lease ends once: by a loss or by its release. Its signal then aborts. */
 class Lease {
-  #ended = new AbortController();
-  signal = this.#ended.signal;
+  /** @type {string | Error & {code?: string} | undefined} why it has ended */
+  #cause;
+  /** @type {AbortController | undefined} */
+  #ended;
+  #alarm = new Alarm(); // for the next renewal
   #cluster;
   #request;
   #grant; // with the `age` and `ttl_ms` of the last renewal
@@ -65,10 +76,22 @@ class Lease {
     this.#renewUntilEnd().catch((error) => this.#lose(error));
   }
 
+  /** It is created on demand, because a signal and its error are a large part of the cost of a short hold. */
+  get signal() {
+    this.#ended ??= new AbortController();
+    if (this.#cause && !this.#ended.signal.aborted) this.#abortSignal();
+    return this.#ended.signal;
+  }
+
+  #abortSignal() {
+    this.#ended?.abort(failure("lost", "the lock was lost", this.#cause));
+  }
+
   held() {
+    if (this.#cause) return false;
     const hasTime = this.#left() > 0;
     if (!hasTime) this.#lose(this.#isNearMaxHold() ? "the maximum hold time has passed" : "the lease has expired");
-    return !this.signal.aborted;
+    return hasTime;
   }
 
   async release() {
@@ -103,32 +126,34 @@ class Lease {
   }
 
   async #renewUntilEnd() {
-    const {signal} = this;
     const {lease} = this.#grant;
     const {onJeopardy} = this.#listeners;
-    for (;;) {
-      const untilRenewal = this.#cluster.ttl_ms / 4 - this.#grant.age();
-      const untilExpiry = this.#left() + 2; // A timer can end early.
-      await sleep(Math.max(0, Math.min(untilRenewal, untilExpiry)), null, {signal});
+    while (!this.#cause) {
+      const expiry = usableTime(this.#grant.ttl_ms) + 2; // A timer can end early.
+      await this.#alarm.wait(Math.min(this.#cluster.ttl_ms / 4, expiry) - this.#grant.age());
       if (!this.held()) return;
       const warning = setTimeout(() => {
         if (this.held()) onJeopardy?.();
       }, this.#left() / 2);
-      const renewal = await call(this.#cluster, "leases/renew", {lease}, this.#left(), signal).finally(() => clearTimeout(warning));
+      const renewal = await call(this.#cluster, "leases/renew", {lease}, this.#left(), this.signal).finally(() => clearTimeout(warning));
       if (this.held()) Object.assign(this.#grant, renewal);
     }
   }
 
   /** @param {string | Error} cause */
   #end(cause) {
-    if (this.signal.aborted) return;
+    if (this.#cause) return;
+    const {onEnd} = this.#listeners;
+    this.#cause = cause;
     this.#cluster.holds = Number(this.#cluster.holds) - 1;
-    this.#ended.abort(failure("lost", "the lock was lost", cause));
+    this.#alarm.ring();
+    onEnd?.();
+    this.#abortSignal();
   }
 
   /** @param {string | Error} cause */
   #lose(cause) {
-    if (this.signal.aborted) return;
+    if (this.#cause) return;
     this.#end(cause);
     const {onLost} = this.#listeners;
     onLost?.(typeof cause === "string" ? cause : cause.message);
@@ -139,7 +164,7 @@ class Lease {
     const {isUnused} = this.#listeners;
     if (isUnused?.()) return "unused";
     // After a 410, the cluster knows how the lease has ended, and a plain release confirms a revocation.
-    const isEndedByCluster = this.signal.reason.cause?.code === "lost";
+    const isEndedByCluster = typeof this.#cause === "object" && this.#cause.code === "lost";
     return this.#isComplete || isEndedByCluster ? undefined : "lost";
   }
 

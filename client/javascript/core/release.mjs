@@ -25,7 +25,7 @@ async function retryInBackground(cluster, operation, tick) {
   const isDirect = tick % FETCH_EVERY !== 0;
   /** @type {RequestInit & Extras} */
   const init = {...cluster.init, isDirect};
-  if (isDirect && init.dispatcher) return true;
+  if (isDirect && (init.dispatcher || init.fetch)) return true;
   // While the outage lasts, a direct tick sends only one request. The other ticks let none starve.
   const first = firstRetries.get(cluster.endpoints);
   if (isDirect && first?.tick === tick && await meetsOutage(first.result)) return true;

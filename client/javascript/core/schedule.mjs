@@ -8,6 +8,7 @@
 
 export const CONFIRM_MS = 10_000; // how long a caller that vanishes during its wait can block the lock
 export const FAILURE_PAUSE_MS = 100; // between an attempt that has failed and the next one
+export const SILENCE_MS = 300_000; // how long a silent attempt stays open. An unlimited wait would otherwise collect connections.
 const OVERLAP_MS = 500; // Behind a load balancer, several attempts in a row can reach one frozen node.
 const CONNECT_MS = 100; // Each overlapping attempt opens a connection. A TLS handshake can take this long on a busy machine.
 const REACHED = 0.6; // The part of an attempt's timeout that follows a handshake. The node may be cut off from the others.

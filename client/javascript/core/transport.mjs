@@ -1,116 +1,108 @@
-// Carries one HTTP request: through `fetch`, through the user's dispatcher, or over a connection of our own.
+// Carries one HTTP request: through an agent of `node:http`, through the program's dispatcher, or through `fetch`.
 import http from "node:http";
 import https from "node:https";
-import {text} from "node:stream/consumers";
-import {setTimeout as sleep} from "node:timers/promises";
 import {urlToHttpOptions} from "node:url";
-import {LOOKUP_MS, knownAddresses, lookUp, lookUpForSocket, nameIn} from "./addresses.mjs";
+import {knownAddresses, lookUp, lookUpForSocket, nameIn} from "./addresses.mjs";
 
 /** @typedef {(socket: import("node:net").Socket) => unknown} OnDial */
 /**
  * @typedef {object} Extras
  * @property {any} [dispatcher] an Agent of undici
+ * @property {typeof fetch} [fetch] the program's own `fetch`, which no request bypasses
  * @property {string} [endpoint] the endpoint with its password, which the URL lacks
- * @property {boolean} [isDirect] if set, the request bypasses `fetch` and does not keep the process alive
- * @property {OnDial} [onDial] called when the TLS agent opens a connection
- * @property {() => unknown} [onCopy] called when the request is sent a second time
+ * @property {boolean} [isDirect] if set, the request bypasses the global `fetch` and does not keep the process alive
+ * @property {OnDial} [onDial] called when the agent opens a TLS connection
  */
-/** @typedef {RequestInit & Extras & {headers: Headers, signal: AbortSignal}} Attempt the options of one request */
-/** @typedef {(url: string, init: Attempt, round: number, agent?: https.Agent) => Promise<Response>} Send */
+/** @typedef {Omit<RequestInit, "headers"> & Extras & {headers: Record<string, string>, signal: AbortSignal}} Attempt the options of one request */
+/** @typedef {Pick<Response, "status" | "ok" | "text"> & {headers: Pick<Headers, "get">}} Reply a `Response`, or a cheaper stand-in */
+/** @typedef {(url: string, init: Attempt, round: number, agent?: http.Agent) => Promise<Reply>} Send */
 
-/** @type {(status: number, content: string, headers?: Record<string, string>) => Response} */
-function toResponse(status, content, {"lockd-time": time = "", "lockd-cluster": id = ""} = {}) {
-  return new Response(content || null, {status, headers: {"Lockd-Time": time, "Lockd-Cluster": id}});
+/** @type {(status: number, headers: Record<string, any>, content: string) => Reply} */
+function toReply(status, headers, content) {
+  return {status, ok: status < 300, headers: {get: (name) => headers[name.toLowerCase()] ?? null}, text: async () => content};
+}
+
+/** @type {(url: string, init: Attempt) => Promise<Reply>} */
+async function sendWithFetch(url, {fetch = globalThis.fetch, ...init}) {
+  return fetch(url, {...init, headers: new Headers(init.headers)});
 }
 
 /**
- * Like `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
- * @type {(url: string, init: Attempt, address?: string) => Promise<Response>}
+ * Avoids `fetch`, which rejects the `dispatcher` of another version of undici. Only `fetch` follows redirects.
+ * @type {(url: string, init: Attempt, address?: string) => Promise<Reply>}
  */
 async function dispatch(url, init, address) {
   const {dispatcher, method, body, signal} = init;
-  if (!dispatcher?.request) return fetch(url, init);
+  if (!dispatcher.request) return sendWithFetch(url, init);
   const target = new URL(url);
-  const headers = Object.fromEntries(init.headers);
-  if (address) {
-    headers.host = target.host;
-    target.hostname = address.includes(":") ? `[${address}]` : address;
-  }
+  const headers = address ? {...init.headers, host: target.host} : init.headers;
+  if (address) target.hostname = address.includes(":") ? `[${address}]` : address;
   const response = await dispatcher.request({origin: target.origin, path: target.pathname + target.search, method, headers, body, signal});
   const status = response.statusCode;
   const content = await response.body.text();
-  return status >= 300 && status < 400 ? fetch(url, init) : toResponse(status, content, response.headers);
+  return status >= 300 && status < 400 ? sendWithFetch(url, init) : toReply(status, response.headers, content);
 }
 
-/**
- * Sends a request without `fetch`, which can neither be given an address nor report a handshake.
- * @type {(url: string, init: Attempt, agent?: https.Agent, address?: string) => Promise<Response>}
- */
-async function sendDirectly(url, init, agent, address) {
-  const {protocol, host, hostname} = new URL(url);
-  if (init.dispatcher) return dispatch(url, init, address ?? knownAddresses(hostname)[0]?.address);
-  const {auth} = urlToHttpOptions(new URL(init.endpoint ?? url));
-  // An abort just after the reply would still close the connection, which the next request needs.
-  const untilReply = new AbortController();
-  const abort = () => untilReply.abort();
-  init.signal.throwIfAborted();
-  init.signal.addEventListener("abort", abort);
-  const headers = {...Object.fromEntries(init.headers), host};
-  /** @type {https.RequestOptions} */
-  const options = {method: init.method, headers, auth, lookup: lookUpForSocket, signal: untilReply.signal, agent: agent ?? false};
-  if (address) options.hostname = address;
-  const response = await new Promise((resolve, reject) => {
-    const request = (protocol === "https:" ? https : http).request(url, options, resolve);
-    request.on("socket", (socket) => {
-      if (agent && !request.reusedSocket) init.onDial?.(socket);
-      if (!agent && init.isDirect) socket.unref();
+/** @type {(url: string, init: Attempt, agent: http.Agent | false, address?: string) => Promise<Reply>} */
+function sendWithHttp(url, {method, headers, body, signal, endpoint, isDirect, onDial}, agent, address) {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted();
+    const {protocol, host, hostname, port, pathname, search} = new URL(url);
+    const request = (protocol === "https:" ? https : http).request({
+      hostname: address ?? hostname.replace(/^\[|\]$/g, ""), port, path: pathname + search, method, agent,
+      headers: {"user-agent": "node", ...headers, host}, // Some firewalls refuse a request without a user agent.
+      auth: endpoint?.includes("@") ? urlToHttpOptions(new URL(endpoint)).auth : undefined,
+      lookup: lookUpForSocket,
     });
-    request.on("error", reject);
-    request.end(init.body);
+    const abort = () => request.destroy();
+    signal.addEventListener("abort", abort);
+    request.on("socket", (socket) => {
+      if (agent && protocol === "https:" && !request.reusedSocket) onDial?.(socket);
+      if (isDirect) socket.unref();
+    });
+    request.on("response", (response) => {
+      let content = "";
+      response.setEncoding("utf8").on("error", reject).on("data", (chunk) => {
+        content += chunk;
+      }).on("end", () => {
+        signal.removeEventListener("abort", abort); // The next request needs the connection.
+        resolve(toReply(Number(response.statusCode), response.headers, content));
+      });
+    });
+    request.on("error", reject).end(body);
   });
-  const status = response.statusCode;
-  const content = await text(response);
-  init.signal.removeEventListener("abort", abort);
-  // The program's `fetch` may add credentials, so only its refusal is final.
-  if (!agent && (status === 401 || status === 403)) throw new Error(`status ${status} from ${address ?? hostname}`);
-  return toResponse(status, content, response.headers);
+}
+
+/** @type {(url: string, init: Attempt, address?: string) => Promise<Reply>} The global `fetch` cannot be given an address. */
+async function bypassFetch(url, init, address) {
+  const reply = await sendWithHttp(url, init, false, address);
+  // That `fetch` may add credentials, so only its own refusal is final.
+  if ([401, 403].includes(reply.status)) throw new Error(`status ${reply.status} from ${address ?? new URL(url).hostname}`);
+  return reply;
 }
 
 /**
- * Sends a request by name, and also to a known address if the look-up stalls. Only a success of the copy counts.
- * @type {(url: string, init: Attempt, name: string) => Promise<Response>}
+ * Returns an address of the URL's host name, if the name has several or its look-up fails. A connection by name always
+ * takes the first address that accepts it, even a frozen one. A dispatcher may route by name, so only a failure overrides it.
+ * @type {(url: string, init: Attempt, turn: number) => Promise<string | undefined>}
  */
-function sendWithCopy(url, init, name) {
-  const first = dispatch(url, init);
-  const sendCopy = async () => {
-    await sleep(LOOKUP_MS, null, {signal: init.signal});
-    const {isStale} = await lookUp(name);
-    if (!isStale) return first;
-    init.onCopy?.();
-    const response = await sendDirectly(url, init);
-    return response.ok ? response : first;
-  };
-  return Promise.any([first, sendCopy()]).catch(() => first);
+async function chooseAddress(url, {dispatcher}, turn) {
+  const name = nameIn(url);
+  if (!name || knownAddresses(name).length === 0) return undefined;
+  const {addresses: all, isStale} = await lookUp(name);
+  const addresses = all.filter(({family}) => family === all[0].family);
+  return isStale || (addresses.length > 1 && !dispatcher) ? addresses[turn % addresses.length].address : undefined;
 }
 
 /**
- * Sends one attempt. Without an `agent`, it prefers `fetch` or the dispatcher, which know the program's CAs and proxies.
- * But they need a look-up, and always take the first address that accepts a connection, even a frozen one. So even rounds
- * take the addresses in turn, and a renewal or release that waits for a look-up is also sent to a known address.
+ * Sends one attempt. Without an `agent`, a dispatcher or the program's `fetch`, it uses the global `fetch`, as lockd.mjs does.
+ * Odd rounds connect by name, and even rounds take the addresses of that name in turn.
  * @type {Send}
  */
 export async function send(url, init, round, agent) {
-  if (init.isDirect && !agent) return sendDirectly(url, init);
-  const name = nameIn(url);
-  const sendByName = () => (agent ? sendDirectly(url, init, agent) : dispatch(url, init));
-  if (!name || knownAddresses(name).length === 0) return sendByName();
-  if (round % 2 !== 0) {
-    const needsCopy = !agent && /\/leases\/(renew|release)$/.test(url);
-    return needsCopy ? sendWithCopy(url, init, name) : sendByName();
-  }
-  const {addresses: all, isStale} = await lookUp(name);
-  const addresses = all.filter(({family}) => family === all[0].family);
-  const mayChoose = agent || !init.dispatcher || isStale;
-  if (mayChoose && addresses.length > 1) return sendDirectly(url, init, agent, addresses[round / 2 % addresses.length].address);
-  return isStale ? sendDirectly(url, init, agent) : sendByName();
+  if (init.fetch) return sendWithFetch(url, init);
+  const address = round % 2 === 0 ? await chooseAddress(url, init, round / 2) : undefined;
+  if (agent) return sendWithHttp(url, init, agent, address);
+  if (init.dispatcher) return dispatch(url, init, address);
+  return address || init.isDirect ? bypassFetch(url, init, address) : sendWithFetch(url, init);
 }

@@ -90,10 +90,10 @@ class Connection(unittest.TestCase):
         self.run_program("""
             const urls = new Set();
             (await import("node:dns")).default.lookup = () => {};
-            globalThis.fetch = async (url) => urls.add(new URL(url).origin) && new Response("{}", {status: 400});
+            const fetch = async (url) => urls.add(new URL(url).origin) && new Response("{}", {status: 400});
             process.env.LOCKD_ENDPOINTS = "a.test, b.test:7420,, [::1], https://c.test:7420/";
-            await assert.rejects(create({accessToken: "x"}).leader("a"));
-            await assert.rejects(create({}).leader("a"));
+            await assert.rejects(create({accessToken: "x", fetch}).leader("a"));
+            await assert.rejects(create({fetch}).leader("a"));
             assert.deepEqual([...urls], ["https://a.test:7423", "https://b.test:7423", "https://[::1]:7423", "https://c.test:7420",
                                          "http://a.test:7423", "http://b.test:7423", "http://[::1]:7423"]);
             for (const text of ["", " , ", "a.test:7430"]) {
@@ -108,6 +108,7 @@ class Connection(unittest.TestCase):
               [{caFile: "missing"}, /missing/], [{caFile: "empty"}, /PEM/], [{certFile: "empty"}, /PEM/],
               [{tokenFile: "empty"}, /16 to 256/], [{...billing, keyFile: "shop.key"}, /mismatch/],
               [{keyFile: "shop.key"}, /certFile/], [{caFile, tls: {}}, /only one/], [{caFile, dispatcher: {}}, /only one/],
+              [{caFile, fetch}, /only one/], [{fetch: true}, /function/], [{accessToken: "\\u20ac"}, /one line/],
               [{tokenFile: "a", accessToken: "b"}, /only one/], [{tls: true}, /object/], [{tls: {cert: "x"}}, /option tls/],
               [{...billing, keyFile: fs.readFileSync("shop.key", "utf8")}, /^keyFile must be a path[^-]*$/],
               [{caFile, endpoints: [endpoints, "http://a.test"]}, /https/], [{tokenFile: "a", endpoints: "http://a.test"}, /https/],

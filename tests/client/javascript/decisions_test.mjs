@@ -200,7 +200,7 @@ test("all attempts of a call have the same options, and `onDial`", async () => {
   /** @type {unknown[]} */
   const seen = [];
   const cluster = scripted(async (_, init) => {
-    seen.push([init.headers.get("Version"), typeof init.onDial]);
+    seen.push([init.headers.version, typeof init.onDial]);
     cluster.init = {headers: {Version: "2"}};
     return Response.json({}, {status: seen.length === 1 ? 503 : 200});
   });

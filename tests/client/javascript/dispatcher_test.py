@@ -45,6 +45,10 @@ class Dispatcher(unittest.TestCase):
             }, {value: "Å"});
             await client.withLock(name, () => {});""")
 
+    def test_the_fetch_of_the_same_undici_gets_it(self) -> None:
+        for undici in UNDICIS:
+            self.run_program(f"""await new Client({{...options, fetch: (await import("{undici}")).fetch}}).withLock(name, () => {{}});""", [undici])
+
     def test_the_single_file_locks(self):
         self.run_program("assert(await withLock({endpoints: [url], ttl_ms: 30_000, init: {dispatcher}}, {name}, (lock) => lock.held()));")
 

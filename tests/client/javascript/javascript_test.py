@@ -16,6 +16,18 @@ TWO_ADDRESSES = """
     dns.lookup = (host, options, done) => host === "lockd.test" && options.all
       ? setImmediate(done, null, addresses) : lookup(host.replace("lockd.test", addresses[0].address), options, done);"""
 
+# `changePauses(change)` makes each pause of the client last `change(ms)`. If given, `onEnd(ms)` is called when one has passed.
+CHANGE_PAUSES = """
+    import timers from "node:timers";
+    import promises, {setTimeout as changeableSleep} from "node:timers/promises";
+    import {syncBuiltinESMExports} from "node:module";
+    const sleep = changeableSleep;
+    function changePauses(change, onEnd) {
+      timers.setTimeout = (run, ms) => setTimeout(() => (onEnd?.(ms), run()), change(ms));
+      promises.setTimeout = (ms, ...words) => sleep(change(ms), ...words).then(() => void onEnd?.(ms));
+      syncBuiltinESMExports();
+    }"""
+
 
 class Example(SharedClusterTest):
     def start(self, program, ttl_ms=60_000, endpoints=()):
@@ -115,18 +127,15 @@ class Example(SharedClusterTest):
 
     def test_a_crowd_of_renewals_is_repeated_less_often_until_any_node_responds(self):
         """Each further attempt opens a connection, and the TLS handshakes would delay the responses when an outage ends."""
-        self.finish(self.start("""
-            import timers from "node:timers/promises";
-            import {syncBuiltinESMExports} from "node:module";
-            const {setTimeout} = timers, pauses = [];
-            timers.setTimeout = (ms, ...words) => pauses.push(ms) && setTimeout(ms / 100, ...words);
-            syncBuiltinESMExports();
+        self.finish(self.start(CHANGE_PAUSES + """
+            const pauses = [];
+            changePauses((ms) => pauses.push(ms) && ms / 100);
             setClocks(() => 0);
             for (let outage = 0; outage < 2; outage++) {
               globalThis.fetch = () => new Promise(() => {});
               pauses.length = 0;
               const renewals = Array.from({length: 16}, () => call(cluster, "leases/renew", {lease: "x"}, 9000));
-              while (pauses.length < 32) await setTimeout(1);
+              while (pauses.length < 32) await sleep(1);
               assert.deepEqual([pauses[0], pauses[15], pauses[31]], [500, 1600, 2000]);
               globalThis.fetch = async () => new Response("{}");
               await Promise.all(renewals);
@@ -135,16 +144,13 @@ class Example(SharedClusterTest):
 
     def test_a_renewal_is_not_repeated_while_it_takes_as_long_as_usual(self) -> None:
         """At round trips of 100 ms, a follower needs 0.7 s, because it first dials the leader."""
-        self.finish(self.start("""
-            import timers from "node:timers/promises";
-            import {syncBuiltinESMExports} from "node:module";
-            const {setTimeout} = timers, pauses = [];
+        self.finish(self.start(CHANGE_PAUSES + """
+            const pauses = [];
             let time = 0;
             setClocks(() => time);
-            timers.setTimeout = (ms, ...words) => pauses.push(ms) && setTimeout(60_000, ...words);
-            syncBuiltinESMExports();
+            changePauses((ms) => pauses.push(ms) && 60_000);
             for (const duration of [700, 5000, 10, 10]) {
-              globalThis.fetch = () => setTimeout(1).then(() => (time += duration, new Response("{}")));
+              globalThis.fetch = () => sleep(1).then(() => (time += duration, new Response("{}")));
               await call(cluster, "leases/renew", {lease: "x"}, 9000);
             }
             assert.deepEqual(pauses, [500, 1000, 1000, 500]);
@@ -167,14 +173,11 @@ class Example(SharedClusterTest):
 
     def test_a_lock_survives_an_outage_of_six_seconds_that_begins_with_a_renewal(self):
         """After 3 s of silence, TCP can take as long again to resend. Only the timers and the outage move the clocks."""
-        self.finish(self.start("""
-            import timers from "node:timers/promises";
-            import {syncBuiltinESMExports} from "node:module";
-            const {fetch} = globalThis, {setTimeout} = timers;
+        self.finish(self.start(CHANGE_PAUSES + """
+            const {fetch} = globalThis;
             let time = 0;
             setClocks(() => time);
-            timers.setTimeout = (ms, ...words) => setTimeout(ms, ...words).then(() => void (time += ms));
-            syncBuiltinESMExports();
+            changePauses((ms) => ms, (ms) => (time += ms));
             await withLock(cluster, {name}, (lock) => new Promise((resolve) => {
               lock.signal.onabort = resolve;
               globalThis.fetch = async () => {
@@ -187,12 +190,9 @@ class Example(SharedClusterTest):
 
     def test_a_wait_is_repeated_before_fetch_hangs_up(self):
         """The program makes every timer a thousand times as fast. fetch hangs up after 300 s without a response."""
-        self.finish(self.start("""
-            import timers from "node:timers/promises";
-            import {syncBuiltinESMExports} from "node:module";
-            const {setTimeout} = timers, pauses = [];
-            timers.setTimeout = (ms, ...words) => pauses.push(ms) && setTimeout(ms / 1000, ...words);
-            syncBuiltinESMExports();
+        self.finish(self.start(CHANGE_PAUSES + """
+            const pauses = [];
+            changePauses((ms) => pauses.push(ms) && ms / 1000);
             globalThis.fetch = async () => pauses.length > 0
               ? new Response('{"error": "busy"}', {status: 409}) : new Promise(() => {});
             await assert.rejects(withLock(cluster, {name, wait_ms: -1}, assert.fail), {code: "busy"});
@@ -309,15 +309,12 @@ class Example(SharedClusterTest):
 
     def test_a_release_stops_waiting_and_succeeds_after_the_outage(self) -> None:
         """Timers are ten times as fast, and each attempt takes 5 s. The TTL is an hour."""
-        self.finish(self.start("""
-            import timers from "node:timers/promises";
-            import {syncBuiltinESMExports} from "node:module";
-            const {fetch} = globalThis, {setTimeout} = timers, {uptime} = os;
+        self.finish(self.start(CHANGE_PAUSES + """
+            const {fetch} = globalThis, {uptime} = os;
             let skipped = 0;
             os.uptime = () => uptime() + skipped / 1000;
             await withLock(cluster, {name}, () => {
-              timers.setTimeout = (ms, ...words) => setTimeout(ms / 10, ...words);
-              syncBuiltinESMExports();
+              changePauses((ms) => ms / 10);
               globalThis.fetch = async () => (skipped += 5000, new Response("", {status: 503}));
             });
             assert(skipped <= 15_000);

@@ -1,4 +1,5 @@
 """The npm package in a production build of Next.js, which replaces `fetch` with one that has a cache.
+The routes pass that `fetch` to one client. The rival uses the package's own connections.
 
     next_test.py PROJECT      a project that has installed the package and Next.js
 """
@@ -19,7 +20,7 @@ NEXT = PROJECT / "node_modules/.bin/next"
 HOLDER = """
     import {Client} from "lockd-client";
     export async function GET(request, {params}) {
-      const {name} = await params, client = new Client(), before = await client.leader(name);
+      const {name} = await params, client = new Client({fetch}), before = await client.leader(name);
       return client.withLock(name, async (lock) => {
         const rival = await new Client().tryLock(name, {waitMs: 22_000}), leader = await client.leader(name);
         return Response.json({before, rival, held: lock.held(), leads: leader?.token === lock.token});
@@ -31,7 +32,7 @@ ROUTES = {
     # Next.js 14 runs this route during the build, with a `fetch` that throws if a request forbids caching.
     "prerendered": """
         import {Client} from "lockd-client";
-        export const GET = () => new Client().withLock("a", (lock) => Response.json(lock.held()));""",
+        export const GET = () => new Client({fetch}).withLock("a", (lock) => Response.json(lock.held()));""",
 }
 
 

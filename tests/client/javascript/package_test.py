@@ -13,6 +13,10 @@ from setting_cases import setting_cases
 ROOT = Path(__file__).resolve().parents[3]
 MODULES = ROOT / "build/js/node_modules"  # The project finds node-cron and Node's types here.
 PROJECT = ROOT / "build/js/project"
+# The class for programs that intercept their requests by replacing the global `fetch`.
+WITH_FETCH = """class extends lockd.Client {
+    constructor(options) { super({...options, fetch: (url, init) => globalThis.fetch(url, init)}); }
+}"""
 
 
 class Package(SharedClusterTest):
@@ -24,7 +28,8 @@ class Package(SharedClusterTest):
     def run_program(self, program, cluster=None):
         urls = ", ".join(f"http://{address}/" for address in (cluster or self.cluster).apis)
         return self.node("--input-type=module", "-e", f"""
-            import {{Client}} from "lockd-client"; import assert from "node:assert/strict"; import {{once}} from "node:events";
+            import lockd from "lockd-client"; import assert from "node:assert/strict"; import {{once}} from "node:events";
+            const Client = {WITH_FETCH if "globalThis.fetch =" in program else "lockd.Client"};
             const log = [], name = "{self.name}", urls = "{urls}";
             const client = new Client({{endpoints: urls, ttlMs: 60_000, timeoutMs: 60_000, log: (line) => log.push(line)}});
             {program}""")
@@ -369,6 +374,7 @@ class Package(SharedClusterTest):
             for (let count = 0; count < 20; count++) await client.withLock(name, () => {});""")
         self.run_program("""
             (await import("node:timers/promises")).default.setTimeout = () => new Promise(() => {});
+            (await import("node:timers")).default.setTimeout = () => {};
             Date.now = () => 1e12;
             await client.withLock(name, () => {});""")
 
@@ -448,6 +454,21 @@ class Package(SharedClusterTest):
               assert.equal(log.length, count);
               await Promise.all([first.release(), ...crowd]);
             }""")
+
+    def test_the_warning_of_a_wait_names_this_client_only_while_it_has_a_hold_of_that_name(self) -> None:
+        self.run_program("""
+            const {setTimeout} = globalThis, shared = {mode: "shared"}, rival = await new Client({endpoints: urls}).lock(name, shared);
+            for (const reader of [await client.lock(name, shared), await client.lock(name, shared)]) {
+              await reader.release();
+              let warn;
+              globalThis.setTimeout = (run) => void (warn ??= run);
+              const writer = client.tryLock(name);
+              globalThis.setTimeout = setTimeout;
+              warn();
+              assert.equal(await writer, null);
+              assert.deepEqual(log, [`lockd: still waiting for "${name}", which this client holds`]);
+            }
+            await rival.release();""")
 
     def test_the_options_apply_to_a_claim_without_a_kind_of_its_own(self):
         self.run_program("""
@@ -559,9 +580,9 @@ class Package(SharedClusterTest):
         for caller in (self.leader, self.follower):
             term = caller.hold(name=self.name)
             standby = self.enterContext(subprocess.Popen(["node", "-e", f"""
-                const {{Client}} = require("lockd-client"), {{fetch}} = globalThis, times = {{ttl_ms: 600_000, poll_ms: 600_000}};
-                globalThis.fetch = (url, init) => fetch(url, {{...init, body: JSON.stringify({{...JSON.parse(init.body), ...times}})}});
-                new Client({{endpoints: "http://{caller.address}", owner: "standby"}}).elect("{self.name}", () => {{}});"""], cwd=PROJECT))
+                const {{Client}} = require("lockd-client"), times = {{ttl_ms: 600_000, poll_ms: 600_000}};
+                const stretch = (url, init) => fetch(url, {{...init, body: JSON.stringify({{...JSON.parse(init.body), ...times}})}});
+                new Client({{endpoints: "http://{caller.address}", owner: "standby", fetch: stretch}}).elect("{self.name}", () => {{}});"""], cwd=PROJECT))
             self.addCleanup(standby.kill)
             self.expect_soon(lambda: self.other.queue(self.name), ["standby"])
             standby.kill()

@@ -76,41 +76,33 @@ class Renewals(unittest.TestCase):
         self.finish(process)
 
     def test_the_fetch_of_the_program_is_still_used_while_look_ups_fail(self) -> None:
-        """Only that `fetch` knows the way to the node. It is so slow that the client also tries the known address."""
+        """Only that `fetch` knows the way to the node. The known address leads to another server."""
         cluster = SecureCluster(self, 1)
         self.finish(self.start(cluster, f"""
             const wrong = (await import("node:http")).createServer((request, response) => response.writeHead(404).end());
             await once(wrong.listen(0, "127.0.0.1").unref(), "listening");
-            const {{fetch}} = globalThis, endpoints = `http://lockd.test:${{wrong.address().port}}`;
-            globalThis.fetch = (url, init) => sleep(300).then(() => fetch(url.replace(endpoints, "https://{cluster.apis[0]}"), init));
-            await new Client({{endpoints, log}}).withLock("a", () => {{
+            const endpoints = `http://lockd.test:${{wrong.address().port}}`;
+            const fetch = (url, init) => sleep(300).then(() => globalThis.fetch(url.replace(endpoints, "https://{cluster.apis[0]}"), init));
+            await new Client({{endpoints, log, fetch}}).withLock("a", () => {{
               dns.lookup = (name, options, done) => setImmediate(done, new Error());
               return Promise.all([awaitTest(), sleep(10_000)]);
             }});"""))
 
-    def release_while_look_ups_stall(self, fetch: str) -> None:
-        """With so many endpoints, a release ends before its second round."""
+    def test_a_release_does_not_wait_for_the_resolver(self) -> None:
+        """With so many endpoints, a release ends before its second round. The proxy makes each request need a new connection."""
         plain = Cluster(self, 1)
         self.finish(self.start(SecureCluster(self, 1), f"""
-            const endpoints = Array(3).fill("http://{plain.apis[0].replace('127.0.0.1', 'localhost')}"), {{fetch}} = globalThis;
-            const isHeld = async () => (await (await fetch("http://{plain.apis[0]}/v1/locks/a")).json()).holders.length > 0;
+            import http from "node:http";
+            const proxy = http.createServer((request, response) => request.pipe(
+              http.request(`http://{plain.apis[0]}${{request.url}}`, {{method: request.method, headers: request.headers}}, (reply) =>
+                reply.pipe(response.writeHead(reply.statusCode, {{...reply.headers, connection: "close"}})))));
+            await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
+            const endpoints = Array(3).fill(`http://localhost:${{proxy.address().port}}`);
             await new Client({{endpoints, ttlMs: 60_000, log}}).withLock("a", async () => {{
               await awaitTest();
               dns.lookup = () => {{}};
-              globalThis.fetch = {fetch};
             }});
-            assert(!await isHeld());"""))
-
-    def test_a_release_does_not_wait_for_the_resolver(self) -> None:
-        self.release_while_look_ups_stall("() => new Promise(() => {})")
-
-    def test_a_release_that_is_overtaken_by_its_copy_reports_no_loss(self) -> None:
-        """The copy takes effect, but its reply never arrives."""
-        self.release_while_look_ups_stall("""async (url, init) => {
-            const http = (await import("node:http")).default, {request} = http;
-            await new Promise((resolve) => (http.request = (target, options) => request(target, options, resolve)));
-            return fetch(url.replace("localhost", "127.0.0.1"), init);
-        }""")
+            assert.deepEqual((await (await fetch("http://{plain.apis[0]}/v1/locks/a")).json()).holders, []);"""))
 
     def test_a_name_that_moves_is_followed(self) -> None:
         cluster = SecureCluster(self, 1)
@@ -169,16 +161,16 @@ class Renewals(unittest.TestCase):
         *others, survivor = cluster.roles()
         link = self.enterContext(Forwarder([cluster.apis[survivor]]))
         process = self.start(cluster, f"""
-            import timers from "node:timers/promises"; import tls from "node:tls";
+            import timers from "node:timers"; import tls from "node:tls";
             // A pause ends only after the handshake, so that a slow machine does not look like a silent node.
-            const {{connect}} = tls, {{setTimeout}} = timers;
+            const {{connect}} = tls;
             let handshake;
             tls.connect = (...words) => {{
               const socket = connect(...words);
               handshake = once(socket, "secureConnect").catch(() => {{}});
               return socket;
             }};
-            timers.setTimeout = (...words) => setTimeout(...words).finally(() => handshake);
+            timers.setTimeout = (run, ms) => setTimeout(() => Promise.resolve(handshake).then(run), ms);
             await new Client({{endpoints: "https://{link.address}", caFile, certFile, keyFile, log() {{}}}}).lock("a");
             await awaitTest();
             await sleep(10_000);

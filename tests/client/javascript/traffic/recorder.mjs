@@ -73,7 +73,7 @@ export class Recorder {
       this.note(`${node} -> ${behaviour.error}`);
       throw new TypeError("fetch failed", {cause: {code: behaviour.error}});
     }
-    return this.#reply({...request, now: this.time.now}, init.headers, behaviour);
+    return this.#reply({...request, now: this.time.now}, new Headers(init.headers), behaviour);
   };
 
   /** @type {(init: any, behaviour: Behaviour) => Promise<void>} */
@@ -99,7 +99,7 @@ export class Recorder {
 
   /** @type {(init: any) => string} Shows the body, and whatever is not the same in every request. */
   #describe({headers, body = "", cache, isDirect}) {
-    const {"lockd-attempt": attemptId, "lockd-not-after": notAfter, ...others} = Object.fromEntries(headers);
+    const {"lockd-attempt": attemptId, "lockd-not-after": notAfter, ...others} = Object.fromEntries(new Headers(headers));
     const parts = [body.replace(/(?<="secret":")[^"]+/, (/** @type {string} */ secret) => this.#alias(secret)).replaceAll('"', "")];
     for (const name of new Set([...Object.keys(USUAL_HEADERS), ...Object.keys(others)])) {
       if (others[name] !== USUAL_HEADERS[name]) parts.push(`${name}=${others[name]}`);

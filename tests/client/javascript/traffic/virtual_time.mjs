@@ -1,9 +1,10 @@
 // Replaces the clocks and timers of the process, so that minutes pass at once and every run has the same timing.
 import {syncBuiltinESMExports} from "node:module";
 import os from "node:os";
+import callbackTimers from "node:timers";
 import timers from "node:timers/promises";
 
-/** @typedef {{due: number, run: () => void, ref: boolean}} Timer */
+/** @typedef {{due: number, run: () => void, ref: boolean, unref: () => void}} Timer */
 
 export const EPOCH_MS = 1_800_000_000_000;
 const SETTLE_CYCLES = 5; // of the event loop, between two timers. The client yields one for each eight acquires.
@@ -17,10 +18,12 @@ export class VirtualTime {
     Date.now = () => EPOCH_MS + this.now;
     os.uptime = () => this.now / 1000;
     Object.defineProperty(performance, "now", {value: () => this.now, configurable: true});
-    Object.assign(globalThis, {
+    const withCallbacks = {
       setTimeout: (/** @type {() => void} */ run, /** @type {number} */ ms) => this.#add(run, ms, true),
       clearTimeout: (/** @type {Timer} */ timer) => this.#timers.delete(timer),
-    });
+    };
+    Object.assign(globalThis, withCallbacks);
+    Object.assign(callbackTimers, withCallbacks);
     Object.assign(timers, {setTimeout: this.sleep.bind(this)});
     syncBuiltinESMExports();
   }
@@ -60,7 +63,7 @@ export class VirtualTime {
 
   /** @type {(run: () => void, ms: number, ref: boolean) => Timer} */
   #add(run, ms, ref) {
-    const timer = {due: this.now + (ms >= 1 ? Math.ceil(ms) : 1), run, ref};
+    const timer = {due: this.now + (ms >= 1 ? Math.ceil(ms) : 1), run, ref, unref: () => void (timer.ref = false)};
     this.#timers.add(timer);
     return timer;
   }
