@@ -37,6 +37,7 @@ public final class JavaAdapter {
   public static void main(String[] arguments) throws IOException {
     Map<String, LockdClient> clients = new HashMap<>();
     Map<String, Request> requests = new HashMap<>();
+    Map<String, JavaLoad> loads = new HashMap<>();
     BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     // A slow log shows whether the client waits for its warnings before the program can exit.
     LOG.setFilter(record -> {
@@ -55,6 +56,8 @@ public final class JavaAdapter {
           if (request.second != null) requests.put(request.second.id, request.second);
           request.start();
         }
+        case "load" -> loads.put(id, new JavaLoad(clients.get(fields[2]), fields).start());
+        case "resume" -> loads.get(id).resumed.add(Integer.parseInt(fields[2]));
         case "exit" -> System.exit(0);
         case "cancel" -> requests.get(id).interrupt();
         case "check" -> requests.get(id).commands.add("check");
@@ -96,7 +99,16 @@ public final class JavaAdapter {
     return field == null ? Duration.ZERO : Duration.ofMillis(Long.parseLong(field));
   }
 
-  private static void emit(String... fields) {
+  static LockRequest request(String names, String[] mode) {
+    return Arrays.stream(names.split(",")).map(name -> switch (mode[0]) {
+      case "shared" -> LockRequest.shared(name);
+      case "update" -> LockRequest.update(name);
+      case "permits" -> LockRequest.permits(name, Integer.parseInt(mode[1]), Integer.parseInt(mode[2]));
+      default -> LockRequest.exclusive(name);
+    }).reduce(LockRequest::and).orElseThrow();
+  }
+
+  static void emit(String... fields) {
     System.out.println(String.join(" ", fields).replace('\n', ' '));
   }
 
@@ -229,12 +241,7 @@ public final class JavaAdapter {
     }
 
     private LockRequest request() {
-      return Arrays.stream(names.split(",")).map(name -> switch (mode[0]) {
-        case "shared" -> LockRequest.shared(name);
-        case "update" -> LockRequest.update(name);
-        case "permits" -> LockRequest.permits(name, Integer.parseInt(mode[1]), Integer.parseInt(mode[2]));
-        default -> LockRequest.exclusive(name);
-      }).reduce(LockRequest::and).orElseThrow().withMaxHold(millis(options.get("max-hold")))
+      return JavaAdapter.request(names, mode).withMaxHold(millis(options.get("max-hold")))
           .withAtLeast(millis(options.get("at-least"))).withLockDelay(millis(options.get("lock-delay")));
     }
 

@@ -4,9 +4,10 @@ import queue
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from ctypes import CDLL, CFUNCTYPE, Structure, byref, c_char_p, c_int, c_int64, c_size_t, c_uint64, c_void_p, sizeof
+from ctypes import CDLL, CFUNCTYPE, Array, Structure, byref, c_char_p, c_int, c_int64, c_size_t, c_uint64, c_void_p, sizeof
 
-from line_protocol import Acquire, Command, Open, emit, read_commands
+from line_protocol import Acquire, Command, Load, Open, Resume, emit, read_commands
+from python_loads import Gate
 
 OK, LOST = 0, 5
 FOREVER = 2**63 - 1
@@ -97,9 +98,36 @@ class Request:
         emit("released", request_id, "lost" if lib.lockd_release(lock) == LOST else "ok")
 
 
+def start_load(client: c_void_p, command: Load) -> Gate:
+    gate = Gate(command)
+    options = AcquireOptions(sizeof(AcquireOptions), max_hold_ms=command.request.max_hold_ms)
+
+    def claims_of(request: Acquire) -> "Array[Claim]":
+        return (Claim * len(request.names))(*(Claim(name.encode(), MODES[request.mode], request.permits, request.of)
+                                              for name in request.names))
+
+    def acquire(claims: "Array[Claim]") -> c_void_p:
+        lock = c_void_p()
+        check(lib.lockd_acquire_all(client, claims, c_size_t(len(claims)), c_int64(FOREVER), byref(options), byref(lock)))
+        return lock
+
+    def cycle(claims: "Array[Claim]") -> None:
+        lock = acquire(claims)
+        gate.enter()
+        check(lib.lockd_release(lock))
+
+    if command.operation == "hold":
+        gate.gather(lambda number: check(lib.lockd_hand_on(acquire(claims_of(command.numbered(number))))))
+    else:
+        same_claims = claims_of(command.request)
+        gate.repeat(lambda number: cycle(same_claims))
+    return gate
+
+
 def serve() -> None:
     clients: dict[str, c_void_p] = {}
     requests: dict[str, Request] = {}
+    loads: dict[str, Gate] = {}
     # A close keeps the locks of other threads anyway, so the thread that has handed a lock on also closes its client.
     closers: dict[str, ThreadPoolExecutor] = {}
     emit("ready", "election", "future", "mutex", "once", "patience", "term")
@@ -116,6 +144,10 @@ def serve() -> None:
                     closers[command.client].submit(request.run)
                 else:
                     threading.Thread(target=request.run, daemon=True).start()
+            case Load():
+                loads[command.id] = start_load(clients[command.client], command)
+            case Resume():
+                loads[command.id].resumed.put(command.operations)
             case Command("cancel"):
                 lib.lockd_cancel_request(requests[command.id].cancel)  # It fails if the request has ended.
             case Command("close"):

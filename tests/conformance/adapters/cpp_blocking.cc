@@ -48,6 +48,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "protocol/base/check.h"
+#include "tests/conformance/adapters/cpp_load.h"
 
 namespace lockd::conformance {
 namespace {
@@ -435,6 +436,25 @@ class OpenClient {
     }
   }
 
+  // `fields` are those of the command "load".
+  std::unique_ptr<Load> StartLoad(const Fields& fields) {
+    auto load = std::make_unique<Load>(
+        LoadSpec{.id = fields[1],
+                 .operation = fields[3],
+                 .count = ParseNumber(fields[4]),
+                 .request = {.claims = ParseClaims(absl::StrSplit(fields[5], ','), fields[6]),
+                             .options = {.wait = kWaitWithoutLimit,
+                                         .max_hold = milliseconds(ParseNumber(fields[7]))}},
+                 .session = session_options_,
+                 .emit = Emit});
+    if (way_ == Way::kAsync) {
+      load->Start(*async_client_);
+    } else {
+      load->Start(*client_);
+    }
+    return load;
+  }
+
  private:
   // Also joins the threads that have ended, whose stacks would look like a leak in a long run.
   template <typename Function>
@@ -491,6 +511,7 @@ class OpenClient {
 
 [[noreturn]] void Serve(Way way) {
   std::map<std::string, std::unique_ptr<OpenClient>> clients;
+  std::map<std::string, std::unique_ptr<Load>> loads;
   std::map<std::string, Request*> requests;  // The runner does not name those of closed clients.
   std::cin.tie(nullptr);                     // Reading must not flush the output of other threads.
   // These holds belong to no thread, and an asynchronous release may not be sent before an exit.
@@ -512,6 +533,10 @@ class OpenClient {
       clients[id] = std::make_unique<OpenClient>(fields, way);
     } else if (verb == "acquire" && fields.size() >= 7) {
       clients.at(fields[2])->Start(fields, &requests);
+    } else if (verb == "load" && fields.size() == 8) {
+      loads[id] = clients.at(fields[2])->StartLoad(fields);
+    } else if (verb == "resume" && fields.size() == 3) {
+      loads.at(id)->Resume(ParseNumber(fields[2]));
     } else if (verb == "exit") {
       Exit();
     } else if (verb == "cancel") {

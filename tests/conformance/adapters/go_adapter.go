@@ -11,6 +11,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"lockd"
@@ -32,6 +34,7 @@ type request struct {
 
 func main() {
 	clients, requests := map[string]*lockd.Client{}, map[string]*request{}
+	loads := map[string]*load{}
 	output.Println("ready future mutex term-options")
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		fields := strings.Fields(lines.Text())
@@ -53,6 +56,13 @@ func main() {
 				requests[second] = r.second
 			}
 			go r.run(ctx)
+		case "load":
+			loads[id] = &load{request: request{id: id, client: clients[fields[2]], names: strings.Split(fields[5], ","),
+				mode: fields[6], options: map[string]string{"max-hold": fields[7]}},
+				operation: fields[3], size: int64(number(fields[4])), resumed: make(chan int, 1)}
+			loads[id].start()
+		case "resume":
+			loads[id].resumed <- number(fields[2])
 		case "exit":
 			return
 		case "cancel":
@@ -114,13 +124,17 @@ func (r *request) times() []lockd.Option {
 		lockd.AtLeast(milliseconds(r.options["at-least"])), lockd.LockDelay(milliseconds(r.options["lock-delay"]))}
 }
 
-func (r *request) acquire(ctx context.Context) (*lockd.Lock, error) {
-	client, names, words, wait := r.client, r.names, strings.Split(r.mode, ":"), r.wait
+func (r *request) lockOptions() []lockd.Option {
+	words := strings.Split(r.mode, ":")
 	mode := map[string]lockd.Mode{"exclusive": lockd.Exclusive, "shared": lockd.Shared, "update": lockd.Update}[words[0]]
 	if words[0] == "permits" {
 		mode = lockd.Permits(number(words[1]), number(words[2]))
 	}
-	options := append(r.times(), mode, lockd.Also(mode, names[1:]...))
+	return append(r.times(), mode, lockd.Also(mode, r.names[1:]...))
+}
+
+func (r *request) acquire(ctx context.Context) (*lockd.Lock, error) {
+	client, names, wait, options := r.client, r.names, r.wait, r.lockOptions()
 	if wait == "0" {
 		return client.TryLock(ctx, names[0], options...)
 	}
@@ -265,4 +279,89 @@ func choose(err error, success string) string {
 		return "lost"
 	}
 	return success
+}
+
+const holdsInFlight = 256
+
+// A load serves the commands load and resume. Each worker is a goroutine.
+type load struct {
+	request
+	operation         string
+	size              int64
+	resumed           chan int
+	started, finished atomic.Int64
+	holds             sync.Map
+	gate              sync.Mutex // guards passesLeft
+	passesLeft        int
+}
+
+func (l *load) start() {
+	workers := l.size
+	if l.operation == "hold" {
+		workers = holdsInFlight
+	}
+	for ; workers > 0; workers-- {
+		go func() {
+			if err := l.repeat(context.Background()); err != nil {
+				l.fail(err)
+			}
+		}()
+	}
+}
+
+func (l *load) repeat(ctx context.Context) (err error) {
+	name, options := l.names[0], l.lockOptions()
+	for round := 0; err == nil; round++ {
+		switch l.operation {
+		case "hold":
+			return l.gather(ctx)
+		case "guard":
+			err = l.client.Do(ctx, name, l.pass, options...)
+		case "election":
+			err = l.client.Election(name).Run(ctx, "", l.pass)
+		case "once":
+			job := func(ctx context.Context, lock *lockd.Lock, _ string) error { return l.pass(ctx, lock) }
+			_, err = l.client.Once(ctx, name, lockd.Period{Key: strconv.Itoa(round), Keep: time.Hour}, job)
+		case "observe":
+			err = l.client.Election(name).Observe(ctx, func(leader lockd.Leader) {
+				if leader.Token != 0 {
+					l.countOne()
+				}
+			})
+		default:
+			err = fmt.Errorf("unknown operation: %s", l.operation)
+		}
+	}
+	return err
+}
+
+func (l *load) gather(ctx context.Context) error {
+	for n := l.started.Add(1) - 1; n < l.size; n = l.started.Add(1) - 1 {
+		numbered := l.request
+		numbered.names = strings.Split(strings.ReplaceAll(strings.Join(l.names, ","), "#", fmt.Sprint(n)), ",")
+		lock, err := numbered.acquire(ctx)
+		if err != nil {
+			return err
+		}
+		l.holds.Store(n, lock)
+		l.countOne()
+	}
+	return nil
+}
+
+func (l *load) countOne() {
+	if l.finished.Add(1)%l.size == 0 {
+		output.Println("reached", l.id, l.size)
+	}
+}
+
+func (l *load) pass(context.Context, *lockd.Lock) error {
+	l.gate.Lock()
+	defer l.gate.Unlock()
+	if l.passesLeft == 0 {
+		output.Println("reached", l.id, 1)
+		l.passesLeft = <-l.resumed
+	}
+	l.passesLeft--
+	return nil
 }

@@ -20,6 +20,11 @@ const REASONS = {
 const clients = new Map();
 /** @type {Map<string, Request>} */
 const requests = new Map();
+/** @type {Map<string, (operations: number) => void>} */
+const pausedLoads = new Map();
+/** @type {lockd.Lock[]} */
+const holds = [];
+const HOLDS_IN_FLIGHT = 16;
 const WORK_FAILED = new Error("the work has failed");
 
 /** @param {...string} fields */
@@ -91,6 +96,38 @@ async function acquire([id, owner, names, kind, wait, , ...rest]) {
   if (more.exit) process.exit();
 }
 
+/** @type {(fields: string[]) => Promise<void>} */
+async function load([id, owner, operation, size, names, kind, maxHold]) {
+  const client = /** @type {lockd.Client} */ (clients.get(owner)), [mode, permits, of] = kind.split(":");
+  const options = /** @type {lockd.LockOptions} */ ({
+    ...(of ? {permits: Number(permits), of: Number(of)} : {mode}), maxHoldMs: Number(maxHold) || undefined, waitMs: Infinity,
+  });
+  let passesLeft = 0, started = 0;
+  const pass = async () => {
+    if (passesLeft === 0) {
+      emit("reached", id, "1");
+      passesLeft = await new Promise((resume) => pausedLoads.set(id, resume));
+    }
+    passesLeft--;
+  };
+  const gather = async () => {
+    while (started < Number(size)) holds.push(await client.lock(names.replaceAll("#", String(started++)).split(","), options));
+  };
+  const repeat = async () => {
+    for (let round = 0, list = names.split(","); ; round++) {
+      if (operation === "election") await client.elect(names, pass);
+      else if (operation === "once") await client.once(names, pass, {period: String(round), keepMs: 3_600_000});
+      else await client.withLock(list, pass, options);
+    }
+  };
+  try {
+    await Promise.all(operation === "hold" ? Array.from({length: HOLDS_IN_FLIGHT}, gather) : Array.from({length: Number(size)}, repeat));
+    emit("reached", id, size);
+  } catch (/** @type {any} */ error) {
+    emit("failed", id, "error", error.message);
+  }
+}
+
 // An HTTP request names no cluster, and a lease has no connection for a grace period.
 emit("ready-http", "early-close", "grace", "mutex", "patience");
 for await (const line of createInterface({input: process.stdin})) {
@@ -98,6 +135,8 @@ for await (const line of createInterface({input: process.stdin})) {
   if (verb === "exit") break;
   if (verb === "open") open(fields);
   else if (verb === "acquire") acquire(fields);
+  else if (verb === "load") load(fields);
+  else if (verb === "resume") pausedLoads.get(fields[0])?.(Number(fields[1]));
   else if (verb === "close") emit("closed", fields[0]);
   else requests.get(fields[0])?.[/** @type {keyof Request} */ (verb)]?.();
 }

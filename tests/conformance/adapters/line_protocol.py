@@ -44,6 +44,23 @@ class Acquire(NamedTuple):
         return self._replace(id=second_id, nested=None, hand_on=None, next_term=None) if second_id else None
 
 
+class Load(NamedTuple):
+    id: str
+    client: str
+    operation: str
+    size: int
+    request: Acquire
+
+    def numbered(self, number: int) -> Acquire:
+        """Returns the request for one hold of the operation `hold`."""
+        return self.request._replace(names=[name.replace("#", str(number)) for name in self.request.names])
+
+
+class Resume(NamedTuple):
+    id: str
+    operations: int
+
+
 class Command(NamedTuple):
     """A command whose only field is an id: cancel, check, release or close."""
 
@@ -51,7 +68,7 @@ class Command(NamedTuple):
     id: str
 
 
-def read_commands() -> Iterator[Open | Acquire | Command]:
+def read_commands() -> Iterator[Open | Acquire | Load | Resume | Command]:
     commands = os.fdopen(os.dup(sys.stdin.fileno()))
     with open(os.devnull) as nothing:  # OpenSSL would read the commands as a key's passphrase.
         os.dup2(nothing.fileno(), sys.stdin.fileno())
@@ -71,6 +88,12 @@ def read_commands() -> Iterator[Open | Acquire | Command]:
                               int(options.get("lock-delay", 0)),
                               options.get("nested"), options.get("hand-on"), options.get("next-term"),
                               options.get("form", "guard"), options.get("end", ""))
+            case ["load", load, client, operation, size, names, mode, max_hold_ms]:
+                mode, permits, of = mode.split(":") if ":" in mode else (mode, "0", "0")
+                yield Load(load, client, operation, int(size),
+                           Acquire(load, client, names.split(","), mode, int(permits), int(of), None, False, int(max_hold_ms)))
+            case ["resume", load, operations]:
+                yield Resume(load, int(operations))
             case ["exit", _]:
                 return
             case ["cancel" | "check" | "release" | "close" as verb, target]:

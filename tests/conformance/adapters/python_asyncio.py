@@ -1,10 +1,13 @@
 #!/usr/bin/python3
 """The adapter for lockd.AsyncClient. Each request is a task with an `async with` block. Task.cancel cancels a wait."""
 import asyncio
+import itertools
 
 import lockd
-from line_protocol import Acquire, Command, Open, emit, read_commands
+from line_protocol import Acquire, Command, Load, Open, Resume, emit, read_commands
 from python_api import Resign, WorkFailed, client_arguments, emit_failure, emit_grant, end_term, lock_arguments, once_arguments
+
+HOLDS_IN_FLIGHT = 256
 
 
 class Request:
@@ -98,6 +101,75 @@ class Request:
         end_term(self.command, lock)
 
 
+class RunningLoad:
+    """The commands `load` and `resume`. Each worker is a task."""
+
+    def __init__(self, client: lockd.AsyncClient, command: Load) -> None:
+        self.resumed: asyncio.Queue[int] = asyncio.Queue()
+        self._client, self._command = client, command
+        self._arguments, self._name = lock_arguments(command.request), command.request.names[0]
+        self._passes_left = 0
+        self._finished = itertools.count(1)
+        self._numbers = iter(range(command.size))
+        self._holds: list[lockd.AsyncLock] = []
+        workers = HOLDS_IN_FLIGHT if command.operation == "hold" else command.size
+        self._tasks = [asyncio.create_task(self._work()) for _ in range(workers)]
+
+    async def _work(self) -> None:
+        client, command = self._client, self._command
+        try:
+            if command.operation == "hold":
+                for number in self._numbers:
+                    self._holds.append((await client.lock(**lock_arguments(command.numbered(number)))).hand_on())
+                    self._count_one()
+            elif command.operation == "observe":
+                async for leader in client.election(self._name).observe():
+                    if leader:
+                        self._count_one()
+            elif command.operation == "mutex":
+                mutex = client.rlock(**self._arguments)
+                while True:
+                    async with mutex:
+                        await self._pass()
+            else:
+                for number in itertools.count():
+                    await self._run_one(number)
+        except Exception as error:
+            emit("failed", command.id, "error", repr(error))
+
+    async def _run_one(self, number: int) -> None:
+        client, name = self._client, self._name
+        match self._command.operation:
+            case "guard":
+                async with client.lock(**self._arguments):
+                    await self._pass()
+            case "election":
+                await client.election(name).run(self._pass)
+            case "once":
+                await client.once(name, self._pass, period=str(number), keep=3600)
+            case "list":
+                await self._pass(items=len(await client.list(name)))
+            case "watch":
+                async with client.watch(prefix=name) as watch:
+                    events = 0
+                    while not watch.has_state:
+                        await anext(watch)
+                        events += 1
+                await self._pass(items=events)
+            case unknown:
+                raise ValueError(f"unknown operation: {unknown}")
+
+    def _count_one(self) -> None:
+        if next(self._finished) % self._command.size == 0:
+            emit("reached", self._command.id, self._command.size)
+
+    async def _pass(self, *_: object, items: int = 1) -> None:
+        if not self._passes_left:
+            emit("reached", self._command.id, items)
+            self._passes_left = await self.resumed.get()
+        self._passes_left -= 1
+
+
 async def close(client: lockd.AsyncClient, client_id: str) -> None:
     await client.close()
     emit("closed", client_id)
@@ -106,6 +178,7 @@ async def close(client: lockd.AsyncClient, client_id: str) -> None:
 async def main() -> None:
     clients: dict[str, lockd.AsyncClient] = {}
     requests: dict[str, Request] = {}
+    loads: dict[str, RunningLoad] = {}
     commands = read_commands()
     emit("ready", "exit", "term-options")  # asyncio.run ends all blocks before the process exits.
     async with asyncio.TaskGroup() as closing:
@@ -118,6 +191,10 @@ async def main() -> None:
                     if request.second:
                         requests[request.second.command.id] = request.second
                     request.start()
+                case Load():
+                    loads[command.id] = RunningLoad(clients[command.client], command)
+                case Resume():
+                    loads[command.id].resumed.put_nowait(command.operations)
                 case Command("cancel"):
                     requests[command.id].cancel()
                 case Command("close"):

@@ -10,8 +10,9 @@ from types import FrameType
 from typing import Any
 
 import lockd
-from line_protocol import Acquire, Command, Open, emit, read_commands
+from line_protocol import Acquire, Command, Load, Open, Resume, emit, read_commands
 from python_api import Resign, WorkFailed, client_arguments, emit_failure, emit_grant, end_term, lock_arguments, once_arguments
+from python_loads import Gate
 
 
 class Request:
@@ -147,6 +148,41 @@ class Request:
                 emit_failure(self.command, error)
 
 
+def start_load(client: Any, command: Load) -> Gate:
+    gate, arguments, name = Gate(command), lock_arguments(command.request), command.request.names[0]
+    mutex = client.rlock(**arguments) if command.operation == "mutex" else None
+
+    def run(number: int) -> None:
+        match command.operation:
+            case "guard" | "mutex":
+                with mutex if mutex is not None else client.lock(**arguments):
+                    gate.enter()
+            case "election":
+                client.election(name).run(lambda lock: gate.enter())
+            case "once":
+                client.once(name, lambda lock, period: gate.enter(), period=str(number), keep=3600)
+            case "list":
+                gate.enter(len(client.list(name)))
+            case "watch":
+                with client.watch(prefix=name) as watch:
+                    events = 0
+                    while not watch.has_state:
+                        next(watch)
+                        events += 1
+                gate.enter(events)
+            case "observe":
+                for _ in filter(None, client.election(name).observe()):
+                    gate.count_leader()
+            case unknown:
+                raise ValueError(f"unknown operation: {unknown}")
+
+    if command.operation == "hold":
+        gate.gather(lambda number: client.lock(**lock_arguments(command.numbered(number))).hand_on())
+    else:
+        gate.repeat(run)
+    return gate
+
+
 def close(client: Any, client_id: str) -> None:
     client.close()
     emit("closed", client_id)
@@ -159,6 +195,7 @@ def serve(make_client: Callable[..., Any]) -> None:
     def dispatch() -> None:
         clients: dict[str, Any] = {}
         requests: dict[str, Request] = {}
+        loads: dict[str, Gate] = {}
         try:
             for command in read_commands():
                 match command:
@@ -172,6 +209,10 @@ def serve(make_client: Callable[..., Any]) -> None:
                             for_main_thread.put(request)
                         else:
                             threading.Thread(target=request.run, daemon=True).start()
+                    case Load():
+                        loads[command.id] = start_load(clients[command.client], command)
+                    case Resume():
+                        loads[command.id].resumed.put(command.operations)
                     case Command("cancel"):
                         threading.Thread(target=requests[command.id].interrupt, daemon=True).start()
                     case Command("close"):
