@@ -163,12 +163,19 @@ job_tls() {
 # spares NAME=COMMAND...: the scenarios of spare connections. The default job tests C++, lockctl and blocking Python.
 spares() { python_test tests/conformance/spares_test.py "$@"; }
 
+# feature_costs INTERFACE: its budgets for round trips, commits and handshakes. The default job tests C++, C, Python and lockctl.
+feature_costs() {
+  build_programs request_shim
+  python_test tests/bench/features/feature_costs_test.py build/release/bin --interface="$1"
+}
+
 # These three run the whole conformance suite.
 job_go() {
   tools/install_packages go
   build_programs
   LOCKD_FUZZ_SECONDS=$((3 * search_minutes)) tests/client/go/run build conformance install platforms fuzz
   spares go=build/go/bin/conformance_go
+  feature_costs go
   # Debian's Go does not compile the code for newer versions.
   conda newest-go go-nocgo
   PATH=$root/build/newest-go/bin:$PATH CGO_ENABLED=0 tests/client/go/run go test -count=1 -parallel=4 .
@@ -180,6 +187,7 @@ job_java() {
   build_programs
   client/java/build.sh --full
   spares java=tests/conformance/adapters/java.sh
+  feature_costs java
   # Debian's JDK has no virtual threads.
   conda jdk openjdk=21.0.10
   build/jdk/bin/java -cp build/java/tools.jar:build/java/tests:/usr/share/java/junit4.jar org.junit.runner.JUnitCore lockd.CostsTest
@@ -191,6 +199,7 @@ job_http() {
   tools/install_packages http
   build_programs
   tests/client/javascript/run conformance
+  feature_costs javascript
   tests/client/javascript/run nginx
   tests/client/javascript/run haproxy
   tests/client/javascript/run newest
@@ -337,6 +346,9 @@ job_measurements() {
   tests/bench/compare/tests/profiles.sh $bin
   tests/bench/compare/tests/figures.sh $bin
   tests/bench/shards/measure.py $bin --rounds=1 --shards=64
+  build_adapters
+  build_programs conformance_cpp_optimized request_shim
+  tests/bench/features/matrix.py $bin --small --seconds=0.05 --feature=cycle --feature=list
   tests/bench/languages/compare.py $bin --rounds=1 --waiters=500 --java-warmup=1
   unshare --net tests/bench/failover/measure.py $bin --kills=1 --case=fast
   unshare --net tests/bench/failover/survivors.py $bin --jobs=5 --failure=kill
