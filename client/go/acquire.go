@@ -1,8 +1,10 @@
 package lockd
 
 import (
+	"container/heap"
 	"container/list"
 	"fmt"
+	"hash/maphash"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -14,6 +16,8 @@ const (
 	revoked    = "an operator has unlocked it"
 	ownWaitMax = 10 * time.Second // before the warning
 )
+
+var nameSeed = maphash.MakeSeed()
 
 type stage uint8
 
@@ -32,6 +36,8 @@ type acquire struct {
 	wake    chan struct{} // signals a result, and later the end of the release
 	stage   stage
 	place   *list.Element // in session.unsent, or nil
+	inQueue *list.Element // in session.queued, or nil
+	rank    int           // in session.limited, if it is there
 	id      uint64        // 0 until the request is sent
 	grant   *pb.Grant
 	err     error           // why the request failed or the lock was lost
@@ -41,7 +47,7 @@ type acquire struct {
 	follows *mutation   // a cancel whose reply must arrive before the request is sent, or nil
 
 	sentAt, unlockedAt time.Duration // by Client.clock, as is the next
-	endsAt             time.Duration // the end of the maximum hold time, if there is one
+	endsAt             time.Duration // The maximum hold time, if there is one, does not end earlier.
 
 	isQueued, isRevoked, isEvicted bool
 	isUnused                       bool // No code of the application has run under it.
@@ -87,21 +93,26 @@ func (s *session) failWaiters(err error) {
 
 // warnOfOwnHolds logs the long waits that may be deadlocks which the cluster cannot detect.
 func (s *session) warnOfOwnHolds() {
-	var held map[string]bool
-	for id, a := range s.queued {
+	for s.queued.Len() > 0 {
+		a := s.queued.Front().Value.(*acquire)
 		if s.checkedAt-a.sentAt < ownWaitMax {
-			continue
+			return
 		}
-		delete(s.queued, id)
-		if held == nil {
-			held = s.heldNames()
-		}
-		for _, name := range a.names() {
-			if held[name] && a.stage == stageWaiting {
-				s.client.warnOfOwnHold(name)
-				break
+		s.dequeue(a)
+		mayWarn := a.stage == stageWaiting
+		a.eachName(func(name []byte) {
+			if mayWarn && s.heldNames[maphash.Bytes(nameSeed, name)] > 0 {
+				s.client.warnOfOwnHold(string(name))
+				mayWarn = false
 			}
-		}
+		})
+	}
+}
+
+func (s *session) dequeue(a *acquire) {
+	if a.inQueue != nil {
+		s.queued.Remove(a.inQueue)
+		a.inQueue = nil
 	}
 }
 
@@ -117,24 +128,38 @@ func (c *Client) warnOfOwnHold(name string) {
 	}
 }
 
-func (s *session) heldNames() map[string]bool {
-	held := map[string]bool{}
-	for _, a := range s.acquires {
-		if a.stage == stageHeld {
-			for _, name := range a.names() {
-				held[name] = true
-			}
-		}
+func (a *acquire) eachName(visit func(name []byte)) {
+	visit(a.request.Name)
+	for _, claim := range a.request.Also {
+		visit(claim.Name)
 	}
-	return held
 }
 
-func (a *acquire) names() []string {
-	names := []string{string(a.request.Name)}
-	for _, claim := range a.request.Also {
-		names = append(names, string(claim.Name))
+// index adds a lock that the application gets to heldNames and limited.
+func (s *session) index(a *acquire) {
+	a.eachName(func(name []byte) { s.heldNames[maphash.Bytes(nameSeed, name)]++ })
+	if a.maxHold() > 0 {
+		heap.Push(&s.limited, a)
+		if a.endsAt-pollMax < s.client.alarmAt {
+			notify(s.client.wake)
+		}
 	}
-	return names
+}
+
+// unindex undoes index. Call it before a lock leaves stageHeld, and before it is over.
+func (s *session) unindex(a *acquire) {
+	if a.stage != stageHeld || a.isOver {
+		return
+	}
+	a.eachName(func(name []byte) {
+		hash := maphash.Bytes(nameSeed, name)
+		if s.heldNames[hash]--; s.heldNames[hash] == 0 {
+			delete(s.heldNames, hash)
+		}
+	})
+	if s.limited.has(a) {
+		heap.Remove(&s.limited, a.rank)
+	}
 }
 
 func (s *session) add(request *pb.AcquireRequest) *acquire {
@@ -162,6 +187,7 @@ func (s *session) claim(a *acquire) bool {
 	}
 	a.stage = stageHeld
 	s.holds++
+	s.index(a)
 	select {
 	case <-a.wake: // The goroutine was woken by its context, and Unlock must not see this signal.
 	default:
@@ -215,11 +241,11 @@ func (s *session) timeOutUnlocks() {
 }
 
 func (s *session) forget(a *acquire) {
+	s.unindex(a)
+	s.dequeue(a)
 	a.isOver = true
 	s.window.settle(a.id)
 	delete(s.acquires, a.id)
-	delete(s.limited, a.id)
-	delete(s.queued, a.id)
 	notify(a.wake)
 }
 
@@ -331,11 +357,13 @@ func (s *session) onResult(a *acquire, r result) {
 	}
 	switch code := r.GetResult(); {
 	case code == pb.AcquireResult_ACQUIRE_RESULT_QUEUED:
-		a.isQueued, s.queued[a.id] = true, a
+		if !a.isQueued {
+			a.isQueued, a.inQueue = true, s.queued.PushBack(a)
+		}
 		return
 	case code == pb.AcquireResult_ACQUIRE_RESULT_GRANTED && r.GetGrant().GetToken() != 0:
 		a.grant = r.GetGrant()
-		delete(s.queued, a.id)
+		s.dequeue(a)
 		a.startMaxHold()
 		s.window.settle(a.id)
 		notify(a.wake)

@@ -22,8 +22,10 @@ import (
 
 const (
 	idleMax     = time.Minute // after which an unused session and its connection are closed
+	pollMax     = 100 * time.Millisecond
 	slowdownMax = 8
-	pendingMax  = 2048 // Further reads wait, so that mutations fit into a node's default limit of 4,096.
+	pendingMax  = 2048               // Further reads wait, so that mutations fit into a node's default limit of 4,096.
+	readsMax    = pendingMax / 4 * 3 // The rest is for mutations, and for reads whose callers have left.
 )
 
 // A Client takes locks in one cluster. Its locks share a session and a connection, which it renews
@@ -35,6 +37,7 @@ type Client struct {
 	clock      func() time.Duration // leaseClock, except in tests
 	isClockRaw bool                 // NTP does not slew it
 	wake       chan struct{}        // wakes the supervisor
+	readSlots  chan struct{}        // has an element for each read in progress, so that further ones wait in order
 	warnedKeys sync.Map             // of warnOfKey
 	goroutines sync.WaitGroup       // of spawn
 
@@ -53,6 +56,9 @@ type Client struct {
 	ownWaits     map[string]bool // the names in the warnings of warnOfOwnHolds since ownWaitsAt
 	ownWaitsAt   time.Time
 	slowdown     time.Duration // a factor, which keeps the client from redialing a slow leader forever
+	alarm        alarm         // of the supervisor
+	alarmAt      time.Duration // by Client.clock
+	isResting    bool          // The alarm was set while the client was quiet.
 	isSupervised bool
 	isClosing    bool
 	closeBy      time.Time
@@ -71,7 +77,7 @@ type event struct {
 // first request needs it.
 func New(config Config) (*Client, error) {
 	c := &Client{config: config, clock: leaseClock, isClockRaw: isLeaseClockRaw, wake: make(chan struct{}, 1), slowdown: 1,
-		connected: &event{done: make(chan struct{})}, closed: event{done: make(chan struct{})}}
+		readSlots: make(chan struct{}, readsMax), connected: &event{done: make(chan struct{})}, closed: event{done: make(chan struct{})}}
 	if err := c.config.complete(); err != nil {
 		return nil, err
 	}
@@ -128,30 +134,55 @@ func (c *Client) activate() {
 	}
 }
 
-// supervise does everything that depends on time, until the client is idle or closed. It polls,
-// because Go's timers do not count the time for which the machine was suspended.
+// supervise does everything that depends on time, until the client is idle or closed.
 func (c *Client) supervise() {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
+	alarm := newAlarm(c.wake, c.spawn)
+	defer alarm.close()
 	for isRunning := true; isRunning; {
-		select {
-		case <-timer.C:
-		case <-c.wake:
-		}
+		<-c.wake
 		c.mu.Lock()
-		wait := clamp(c.config.outageMax()/20, 0, 100*time.Millisecond)
+		c.alarm, c.isResting = alarm, false
 		if s := c.session; s != nil {
-			wait = clamp(s.tick(), 0, wait)
+			s.tick()
 		}
 		c.flush()
 		now := c.clock()
 		c.spares.review(now)
-		wait = clamp(c.maintainLink(now)-now, 0, wait)
+		poolDueAt := c.maintainLink(now)
 		c.warnOfOutage()
-		isRunning = !c.stopIfDone()
+		if isRunning = !c.stopIfDone(); isRunning {
+			c.setAlarm(poolDueAt)
+		}
 		c.mu.Unlock()
-		timer.Reset(wait)
 	}
+}
+
+// setAlarm plans the supervisor's next run, at dueAt or earlier. A quiet client rests until its next
+// ping or renewal. Otherwise the supervisor polls, which also reveals a suspend that the alarm misses.
+func (c *Client) setAlarm(dueAt time.Duration) {
+	s, now := c.session, c.clock()
+	wait, rest := min(c.config.outageMax()/20, pollMax), c.config.pingInterval()
+	if c.isResting = c.alarm.countsSuspend && c.isQuiet(); c.isResting {
+		if s != nil { // NTP can slow the alarm, so the last step to a deadline is short.
+			rest = min(min(rest, s.untilPing(now)), min(s.renewAt, s.nextDeadline()-pollMax)-now)
+		}
+		if rest > 0 { // A refused ping stays due, and must not be repeated at once.
+			wait = rest + time.Millisecond
+		}
+	}
+	if s != nil {
+		dueAt = min(dueAt, s.nextDeadline())
+	}
+	c.alarmAt = min(dueAt, now+wait)
+	c.alarm.set(c.alarmAt - now)
+}
+
+// isQuiet reports whether the client has a link, and no request is unsent or lacks a reply that is due.
+func (c *Client) isQuiet() bool {
+	if s := c.session; s != nil && !(s.isAttached && s.pausedUntil.IsZero() && s.window.isSettled() && s.unsent.Len() == 0) {
+		return false
+	}
+	return c.link != nil && c.link.owed == 0 && c.pool.mode == modeSettled && len(c.lost.requests) == 0 && !c.isClosing
 }
 
 // stopIfDone closes the session and the connection if the client has been idle for long, or is
@@ -197,6 +228,9 @@ func (c *Client) flush() {
 	c.lost.flush(c.link) // This comes first, so that a try does not find the client's own lost lock.
 	if c.session != nil {
 		c.session.flush(c.link)
+	}
+	if c.isResting && !c.isQuiet() {
+		c.setAlarm(c.alarmAt)
 	}
 }
 

@@ -119,6 +119,10 @@ func (c *Config) outageMax() time.Duration {
 	return c.TTL
 }
 
+func (c *Config) pingInterval() time.Duration {
+	return clamp(c.outageMax()/10, 100*time.Millisecond, 500*time.Millisecond)
+}
+
 func (c *Config) completeEndpoints() error {
 	texts := entries(strings.Join(c.Endpoints, ","))
 	if len(c.Endpoints) == 0 {

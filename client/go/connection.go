@@ -123,6 +123,9 @@ func (c *Client) readLoop(conn *connection, f frame) {
 			notify(c.wake)
 		}
 		c.flush()
+		if (f.op == opPing || f.op == opKeepAlive) && c.isQuiet() {
+			c.setAlarm(c.pool.dueAt)
+		}
 		if c.isClosing {
 			notify(c.wake)
 		}

@@ -1,11 +1,15 @@
 package lockd
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"runtime"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"lockd/internal/pb"
 )
 
 type costs struct{ reads, writes, allocations float64 }
@@ -59,4 +63,90 @@ func TestCycleStaysWithinItsBudget(t *testing.T) {
 			return got.reads <= budget.reads && got.writes <= budget.writes && got.allocations <= budget.allocations
 		})
 	}
+}
+
+// The supervisor reads the clock at least twice whenever it wakes. It needs to run once for each ping.
+func TestAnIdleHolderWakesOnlyToPing(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, usual)
+	var readings atomic.Int64
+	node.client.clock = func() time.Duration {
+		readings.Add(1)
+		return leaseClock()
+	}
+	hold(t, node.client, "a")
+	await(t, "a ping and its reply take at most 7 readings of the clock", func() bool {
+		pings := len(received[*pb.PingRequest](t, node, 1))
+		before := readings.Load()
+		pings = len(received[*pb.PingRequest](t, node, pings+3)) - pings
+		return readings.Load()-before <= int64(7*pings)
+	})
+}
+
+// A visit would postpone or lose a lock whose end is in the past.
+func TestTicksAndRenewalsVisitNoLockBeforeItsMaximumHoldTime(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, usual)
+	hold(t, node.client, "ends first", MaxHold(time.Hour))
+	ends := map[*acquire]time.Duration{}
+	for i := 0; i < 100; i++ {
+		ends[hold(t, node.client, fmt.Sprint(i), MaxHold(2*time.Hour)).acquire] = -never
+	}
+	swapEnds := func() (visited int) {
+		node.client.mu.Lock()
+		defer node.client.mu.Unlock()
+		for a, end := range ends {
+			if a.endsAt != -never || a.err != nil {
+				visited++
+			}
+			a.endsAt, ends[a] = end, a.endsAt
+		}
+		return visited
+	}
+	swapEnds()
+	for i := 0; i < 2; i++ {
+		renewals := len(received[*pb.KeepAliveRequest](t, node, 0))
+		node.suspend(10 * time.Second)
+		received[*pb.KeepAliveRequest](t, node, renewals+1)
+	}
+	if visited := swapEnds(); visited > 0 {
+		t.Errorf("%d locks were visited", visited)
+	}
+}
+
+// The count is that of the whole process, so this test is not parallel.
+func TestALongWaitIsCheckedWithoutVisitingTheHolds(t *testing.T) {
+	const holds = 500
+	node := newFakeNode(t, usual)
+	for i := 0; i < holds; i++ {
+		hold(t, node.client, fmt.Sprint(i))
+	}
+	node.client.mu.Lock()
+	defer node.client.mu.Unlock()
+	s := node.client.session
+	allocations := testing.AllocsPerRun(100, func() {
+		waiter := &acquire{session: s, request: &pb.AcquireRequest{Name: []byte("a")}, sentAt: s.checkedAt - ownWaitMax}
+		s.onResult(waiter, queued)
+		s.warnOfOwnHolds()
+	})
+	if allocations > holds/10 {
+		t.Errorf("the check takes %v allocations beside %d holds", allocations, holds)
+	}
+}
+
+// Reads that polled for room could starve. The count is that of the whole process, so this test is not parallel.
+func TestReadsBeyondTheLimitWaitWithoutPolling(t *testing.T) {
+	node := newFakeNode(t, always[*pb.GetLockRequest](silence))
+	hold(t, node.client, "a")
+	ctx, cancel := context.WithCancel(background)
+	defer cancel()
+	for i := 0; i < pendingMax+500; i++ {
+		go node.client.readLock(ctx, "a")
+	}
+	received[*pb.GetLockRequest](t, node, pendingMax/2)
+	await(t, "the waiting reads allocate nothing", func() bool {
+		before := costsOfProcess(t)
+		received[*pb.PingRequest](t, node, len(received[*pb.PingRequest](t, node, 0))+3)
+		return costsOfProcess(t).allocations-before.allocations < 1000
+	})
 }

@@ -14,6 +14,12 @@ type lease struct {
 	renewedAt     time.Duration // an open, attach or keep-alive
 	clusterTimeMs int64         // in the reply to that request
 	pingedAt      time.Duration // an open, attach or ping
+	prompt        renewal       // a recent one that the cluster has executed without much delay
+}
+
+type renewal struct {
+	sentAt        time.Duration
+	clusterTimeMs int64
 }
 
 func newLease(c *Client) lease {
@@ -24,6 +30,9 @@ func newLease(c *Client) lease {
 func (l *lease) renew(sent time.Duration, stamp *pb.Stamp) {
 	if sent > l.renewedAt {
 		l.renewedAt, l.clusterTimeMs = sent, stamp.GetClusterTimeMs()
+		if l.prompt == (renewal{}) || sent >= l.localTime(l.prompt, l.clusterTimeMs, l.clusterTimeMs) {
+			l.prompt = renewal{sent, l.clusterTimeMs}
+		}
 	}
 }
 
@@ -40,11 +49,17 @@ func (l *lease) earlierOf(ttl, grace time.Duration) time.Duration {
 	return byTTL
 }
 
-// holdDeadline returns a time before which the maximum hold time of a grant does not end.
+// holdDeadline returns a time before which the maximum hold time of a grant does not end. Each
+// renewal gives a safe one, but a slow renewal gives an early one.
 func (l *lease) holdDeadline(grant *pb.Grant) time.Duration {
-	left := time.Duration(grant.HoldDeadlineMs-l.clusterTimeMs) * time.Millisecond
-	if before := grant.GrantedTimeMs - l.clusterTimeMs; before > 0 {
+	return max(l.localTime(renewal{l.renewedAt, l.clusterTimeMs}, grant.GrantedTimeMs, grant.HoldDeadlineMs),
+		l.localTime(l.prompt, grant.GrantedTimeMs, grant.HoldDeadlineMs))
+}
+
+func (l *lease) localTime(r renewal, grantedMs, deadlineMs int64) time.Duration {
+	left := time.Duration(deadlineMs-r.clusterTimeMs) * time.Millisecond
+	if before := grantedMs - r.clusterTimeMs; before > 0 {
 		left -= time.Duration(before) * time.Millisecond / 100 // The cluster allows for drift only after the grant.
 	}
-	return l.renewedAt + leaseLength(left, l.isClockRaw)
+	return r.sentAt + leaseLength(left, l.isClockRaw)
 }

@@ -267,6 +267,7 @@ func (l *Lock) unlock(isUnused bool) error {
 	}
 	s := a.session
 	a.checkDeadlines()
+	s.unindex(a)
 	a.stage, a.unlockedAt, a.isUnused = stageUnlocked, s.checkedAt, isUnused
 	s.holds--
 	s.callers--

@@ -1,6 +1,7 @@
 package lockd
 
 import (
+	"container/heap"
 	"fmt"
 	"math"
 	"strings"
@@ -82,26 +83,38 @@ func (a *acquire) maxHold() time.Duration {
 // startMaxHold sets the deadline of a new grant, if it has a maximum hold time.
 func (a *acquire) startMaxHold() {
 	if s := a.session; a.maxHold() > 0 {
-		s.limited[a.id] = a
 		a.endsAt = a.sentAt + leaseLength(a.maxHold(), s.lease.isClockRaw)
-		a.refineMaxHold()
+		a.endsAt = max(a.endsAt, s.lease.holdDeadline(a.grant))
 		if a.isQueued { // A fresh renewal gives a more accurate deadline.
 			s.renewAt = s.checkedAt
 		}
-		if a.maxHold() < time.Second { // The supervisor must not sleep past the deadline.
-			notify(s.client.wake)
+	}
+}
+
+// isOverdue reports whether the maximum hold time has passed. Before it does so, it postpones endsAt
+// as far as the renewals since the grant allow.
+func (a *acquire) isOverdue() bool {
+	s := a.session
+	if a.maxHold() == 0 || s.checkedAt < a.endsAt {
+		return false
+	}
+	a.endsAt = max(a.endsAt, s.lease.holdDeadline(a.grant))
+	if s.limited.has(a) {
+		heap.Fix(&s.limited, a.rank)
+	}
+	return s.checkedAt >= a.endsAt
+}
+
+// checkMaxHolds loses the overdue locks.
+func (s *session) checkMaxHolds() {
+	for len(s.limited) > 0 && s.checkedAt >= s.limited[0].endsAt {
+		if a := s.limited[0]; a.isRevoked {
+			heap.Pop(&s.limited)
+		} else {
+			a.checkMaxHold()
 		}
 	}
 }
-
-// refineMaxHold uses the last renewal. Each one gives a safe deadline, so the latest deadline counts.
-func (a *acquire) refineMaxHold() {
-	if end := a.session.lease.holdDeadline(a.grant); end > a.endsAt {
-		a.endsAt = end
-	}
-}
-
-func (a *acquire) isOverdue() bool { return a.maxHold() > 0 && a.session.checkedAt >= a.endsAt }
 
 // checkMaxHold loses an overdue lock.
 func (a *acquire) checkMaxHold() {
@@ -119,4 +132,28 @@ func (s *session) leave(a *acquire, untilMs int64) {
 		s.lostUntilMs = untilMs
 	}
 	s.forget(a)
+}
+
+// byEnd is a heap whose first lock has the earliest endsAt.
+type byEnd []*acquire
+
+func (h byEnd) has(a *acquire) bool { return a.rank < len(h) && h[a.rank] == a }
+func (h byEnd) Len() int            { return len(h) }
+func (h byEnd) Less(i, j int) bool  { return h[i].endsAt < h[j].endsAt }
+
+func (h byEnd) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].rank, h[j].rank = i, j
+}
+
+func (h *byEnd) Push(a any) {
+	a.(*acquire).rank = len(*h)
+	*h = append(*h, a.(*acquire))
+}
+
+func (h *byEnd) Pop() any {
+	last := len(*h) - 1
+	a := (*h)[last]
+	(*h)[last], *h = nil, (*h)[:last]
+	return a
 }

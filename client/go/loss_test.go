@@ -211,3 +211,30 @@ func TestNestedWaitForASemaphoreWarnsOnce(t *testing.T) {
 	}
 	await(t, "there is one warning", func() bool { return warnings.Load() == 1 })
 }
+
+func TestASlowRenewalDoesNotShortenAMaxHold(t *testing.T) {
+	l := lease{isClockRaw: true}
+	l.renew(time.Hour, &pb.Stamp{ClusterTimeMs: 5000})
+	l.renew(time.Hour+3*time.Second, &pb.Stamp{ClusterTimeMs: 10_000}) // It has taken 2 s.
+	if left := l.holdDeadline(&pb.Grant{GrantedTimeMs: 5000, HoldDeadlineMs: 15_000}) - time.Hour; left != 10*time.Second {
+		t.Errorf("%v are left", left)
+	}
+}
+
+func TestMaxHoldsEndInOrderWithoutACheckByTheirHolders(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, usual)
+	node.client.config.TTL = time.Hour
+	locks, done := map[int]*Lock{}, map[int]<-chan struct{}{}
+	for _, minutes := range []int{15, 5, 20, 7, 10} {
+		locks[minutes] = hold(t, node.client, fmt.Sprint(minutes), MaxHold(time.Duration(minutes)*time.Minute))
+		done[minutes] = locks[minutes].Context().Done()
+	}
+	expect(t, locks[7].Unlock())
+	for minutes := 5; minutes < 20; minutes += 5 {
+		node.suspend(5 * time.Minute)
+		if receive(t, done[minutes]); isClosed(done[minutes+5]) {
+			t.Fatal("a lock has ended early after", minutes, "minutes")
+		}
+	}
+}

@@ -94,6 +94,12 @@ func (c *Client) read(ctx context.Context, subject string, op opcode, message pr
 
 // readOnce returns neither a reply nor an error if ctx ends or the client gets a new link first.
 func (c *Client) readOnce(ctx context.Context, op opcode, message proto.Message) (reply proto.Message, err error) {
+	select {
+	case c.readSlots <- struct{}{}:
+		defer func() { <-c.readSlots }()
+	case <-ctx.Done():
+		return nil, nil
+	}
 	c.mu.Lock()
 	if c.isClosing {
 		c.mu.Unlock()
@@ -104,6 +110,7 @@ func (c *Client) readOnce(ctx context.Context, op opcode, message proto.Message)
 	connected, replies := c.connected, make(chan proto.Message, 1)
 	if l := c.link; l != nil && len(l.pending) < pendingMax {
 		l.send(op, message, func(reply proto.Message) { replies <- reply })
+		c.flush()
 	} else if l != nil {
 		replies <- &pb.Error{Code: pb.ErrorCode_ERROR_CODE_RESOURCE_EXHAUSTED, RetryAfterMs: 100,
 			Message: []byte(l.address.endpoint + " has not replied to this client's earlier requests")}

@@ -47,14 +47,14 @@ type session struct {
 	holds    int // locks that the application has got, and has not unlocked
 	callers  int // those, plus the waiting requests
 
-	limited    map[uint64]*acquire // the grants with a maximum hold time
-	queued     map[uint64]*acquire // the waiters that warnOfOwnHolds has yet to check
-	lastCancel *mutation           // of an abandoned acquire, or nil
+	limited    byEnd          // the application's locks with a maximum hold time
+	heldNames  map[uint64]int // how many of the application's locks have each name, by its hash
+	queued     list.List      // of *acquire: the waiters that warnOfOwnHolds has yet to check
+	lastCancel *mutation      // of an abandoned acquire, or nil
 }
 
 func newSession(c *Client) (*session, error) {
-	s := &session{client: c, lease: newLease(c), acquires: map[uint64]*acquire{},
-		limited: map[uint64]*acquire{}, queued: map[uint64]*acquire{}}
+	s := &session{client: c, lease: newLease(c), acquires: map[uint64]*acquire{}, heldNames: map[uint64]int{}}
 	if _, err := rand.Read(s.nonce[:]); err != nil {
 		return nil, fail(ErrUnavailable, "cannot generate the secret of a session: %v", err).because(err)
 	}
@@ -141,15 +141,14 @@ func (s *session) isRenewalLate(timeout time.Duration) bool {
 	return !s.renewalSince.IsZero() && time.Since(s.renewalSince) > timeout
 }
 
-// tick checks the deadlines and probes the leader. It returns the time until the deadline needs the
-// next check.
-func (s *session) tick() time.Duration {
-	c, left := s.client, s.checkDeadline()
+// tick checks the deadlines and probes the leader.
+func (s *session) tick() {
+	s.checkDeadline()
 	if s.id == 0 && !s.isBusy && s.isEmpty() {
 		s.end("")
 	}
 	if s.hasEnded {
-		return idleMax
+		return
 	}
 	s.timeOutUnlocks()
 	s.warnOfOwnHolds()
@@ -157,30 +156,38 @@ func (s *session) tick() time.Duration {
 		s.pausedUntil = time.Time{}
 	}
 	if s.isAttached && !s.isPinging && s.isPingDue() {
-		s.ping(c.link)
+		s.ping(s.client.link)
 	}
-	if left <= 0 {
-		left = idleMax
-	}
-	for _, a := range s.limited {
-		if a.checkMaxHold(); a.endsAt > s.checkedAt {
-			left = clamp(a.endsAt-s.checkedAt, 0, left)
-		}
-	}
-	return left
+	s.checkMaxHolds()
 }
 
-// Pings reveal a silent leader long before the deadline, and renew the grace period.
-func (s *session) isPingDue() bool {
-	c := s.client
-	interval := clamp(c.config.outageMax()/10, 100*time.Millisecond, 500*time.Millisecond)
-	if c.config.Grace > 0 {
-		return s.checkedAt-s.lease.pingedAt > interval
+// nextDeadline returns the next time at which tick may find a lock lost.
+func (s *session) nextDeadline() time.Duration {
+	next := s.lease.deadline()
+	if next <= s.checkedAt { // The session has no holds, or it would have ended.
+		next = never
 	}
-	if s.holds == 0 && s.checkedAt-s.lease.pingedAt < s.waiterInterval {
-		return false // Renewals still reveal silence in time.
+	if len(s.limited) > 0 {
+		next = min(next, s.limited[0].endsAt)
 	}
-	return !s.isEmpty() && time.Since(c.link.heardAt) > interval
+	return next
+}
+
+func (s *session) isPingDue() bool { return s.untilPing(s.checkedAt) < 0 }
+
+// untilPing returns the time until the next ping. Pings reveal a silent leader long before the
+// deadline, and renew the grace period.
+func (s *session) untilPing(now time.Duration) time.Duration {
+	c, sincePing := s.client, now-s.lease.pingedAt
+	switch {
+	case c.config.Grace > 0:
+		return c.config.pingInterval() - sincePing
+	case s.isEmpty():
+		return never
+	case s.holds == 0 && sincePing < s.waiterInterval:
+		return s.waiterInterval - sincePing // Renewals still reveal silence in time.
+	}
+	return c.config.pingInterval() - time.Since(c.link.heardAt)
 }
 
 func (s *session) ping(l *link) {
@@ -258,9 +265,9 @@ func (s *session) onReply(op opcode, reply proto.Message, sent time.Duration) {
 	case *pb.OpenSessionReply:
 		s.id, s.epoch, s.isAttached, s.overload = m.SessionId, m.Epoch, true, ""
 		s.lease.pingedAt = sent
-		s.onRenewal(sent, m.Stamp)
+		s.lease.renew(sent, m.Stamp)
 	case *pb.KeepAliveReply:
-		s.onRenewal(sent, m.Stamp)
+		s.lease.renew(sent, m.Stamp)
 		s.client.slowdown = 1
 		if s.pausedUntil.IsZero() {
 			s.overload = ""
@@ -269,19 +276,12 @@ func (s *session) onReply(op opcode, reply proto.Message, sent time.Duration) {
 	case *pb.AttachSessionReply:
 		s.epoch, s.isAttached = m.Epoch, true
 		s.lease.pingedAt = sent
-		s.onRenewal(sent, m.Stamp)
+		s.lease.renew(sent, m.Stamp)
 		s.window.repeatAll()
 		s.onMarks(m.Marks)
 		for _, outcome := range m.Outcomes {
 			s.onPush(outcome)
 		}
-	}
-}
-
-func (s *session) onRenewal(sent time.Duration, stamp *pb.Stamp) {
-	s.lease.renew(sent, stamp)
-	for _, a := range s.limited {
-		a.refineMaxHold()
 	}
 }
 

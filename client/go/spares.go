@@ -19,7 +19,7 @@ type spares struct {
 	newest      identity // at the last check
 }
 
-// review must run several times a second, and after the session has ended. Without TLS, a dial is
+// review must run at least twice a second, and after the session has ended. Without TLS, a dial is
 // cheap, and a client keeps no spares.
 func (s *spares) review(now time.Duration) {
 	c := s.client
