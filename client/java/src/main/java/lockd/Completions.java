@@ -29,6 +29,10 @@ final class Completions implements Executor {
     return runner == Thread.currentThread();
   }
 
+  synchronized boolean isEmpty() {
+    return queue.isEmpty();
+  }
+
   /** Starts another thread if no task has started since the last call. Returns whether tasks are waiting. */
   synchronized boolean unblock() {
     if (queue.isEmpty()) return false;

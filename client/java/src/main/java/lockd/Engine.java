@@ -7,9 +7,11 @@ import static lockd.LockdException.Reason.UNAVAILABLE;
 
 import java.io.IOException;
 import java.net.ProtocolException;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.IdentityHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Random;
 import java.util.Set;
@@ -30,6 +32,7 @@ import lockd.Address.DialFailure;
  */
 final class Engine {
   private static final long TICK = 50 * MILLISECOND;
+  private static final long REST_MAX = 125 * MILLISECOND; // replaces TICK while the client is quiet
   private static final long REPLY_SLACK = 500 * MILLISECOND; // for the cluster's own verdict, after the end of a wait
   private static final long CLOSE_TIMEOUT = 5 * SECOND;
   private static final long REOPEN_PAUSE = 50 * MILLISECOND;
@@ -49,7 +52,8 @@ final class Engine {
   volatile CountDownLatch releaseWarning;
   private final Spares spares;
   private final List<Session> sessions = new ArrayList<>(); // Only the last one can take new requests.
-  private final List<Read> reads = new ArrayList<>();
+  private final Set<Read> reads = new LinkedHashSet<>();
+  private final ArrayDeque<Read> unsentReads = new ArrayDeque<>(); // Each tick fills it anew.
   // One list for each thread that waits in close(), and so cannot close its holds.
   private final Set<List<HoldState>> holdsOfClosers = Collections.newSetFromMap(new IdentityHashMap<>());
   private final CompletableFuture<Void> drained = new CompletableFuture<>();
@@ -60,12 +64,14 @@ final class Engine {
   private long now;
   private long busyAt;
   private long dueAt; // when the timer should run next
+  private long mayRestAt;
   private long stall; // the longest recent time for which the timer did not run
   private long nextWarningAt;
   private long closeReturnsAt = Clock.NEVER;
   private int slowdown = 1; // grows while the leader is slow, so that the client does not reconnect again and again
   private boolean hasDroppedSpares; // after a denial, and until the cluster accepts a link
   private boolean isTicking;
+  private boolean isResting; // The timer sleeps for longer than a tick.
   private boolean isClosed;
 
   Engine(Settings settings) {
@@ -120,6 +126,7 @@ final class Engine {
     Read read = new Read(subject, opcode, payload, settings.clock().now(), timeout);
     update(() -> {
       reads.add(read);
+      unsentReads.add(read);
       if (isClosed) failAll(CLOSED, "the client is closed", false);
     });
     try {
@@ -245,8 +252,7 @@ final class Engine {
         maintainLink();
         if (link != null) lostSessions.send(link, now); // A try that follows must not find the client's own lost lock.
         for (Session session : sessions) session.step(link, !isClosed, now);
-        reads.removeIf(read -> read.result.isDone());
-        for (Read read : reads) read.sendIfDue(link, now);
+        sendReads();
       } catch (RuntimeException | Error e) {
         updateError = e;
         throw e;
@@ -263,12 +269,21 @@ final class Engine {
         Threads.NEW.execute(this::tick);
         isTicking = true;
         dueAt = now;
-      } else if (poolDueAt() < dueAt) {
+      } else if (poolDueAt() < dueAt || (isResting && quietUntil() < dueAt)) {
+        isResting = false;
+        mayRestAt = now + REST_MAX; // Otherwise, each request of a busy client could wake the timer.
         LockSupport.unpark(timer);
       }
     }
     wakeups.wakeAll();
     if (!completions.isInBatch() && !wakeups.willFlush()) flushInCaller(); // Otherwise, a batch shares one write.
+  }
+
+  private void sendReads() {
+    while (!unsentReads.isEmpty() && link != null && link.hasRoom()) {
+      Read read = unsentReads.poll();
+      if (read.isDue(link, now)) read.send(link, now, () -> reads.remove(read));
+    }
   }
 
   /**
@@ -315,12 +330,24 @@ final class Engine {
       return -1;
     }
     if (hasHolds()) spares.onHolding(now);
-    long pause = Timers.clamp(poolDueAt() - now, 0, TICK);
+    // Even a quiet client polls, because the timer does not count the time for which the machine is suspended.
+    long rest = now < mayRestAt ? 0 : Math.min(quietUntil() - now, Timers.clamp(settings.outageMax() / 20, TICK, REST_MAX));
+    long pause = Math.min(poolDueAt() - now, rest > 0 ? rest : TICK);
     for (Session session : sessions) {
-      pause = Math.min(pause, Math.min(session.remaining(now), session.locks.open.remaining(now)));
+      pause = Math.min(pause, Math.min(session.remaining(now), session.locks.open.firstEnd() - now));
     }
+    pause = Math.max(pause, 0);
+    isResting = pause > TICK;
     dueAt = now + pause;
     return pause;
+  }
+
+  /** Returns until when the timer has nothing to do. A rest ends before a request that was just sent can count as slow. */
+  private long quietUntil() {
+    if (link == null || link.silentSince() < now || isClosed || !dueCallbacks.isEmpty() || !completions.isEmpty()) return now;
+    long until = Clock.NEVER;
+    for (Session session : sessions) until = Math.min(until, session.quietUntil(link, now));
+    return until;
   }
 
   /** An idle client stays at its relay. */
@@ -374,9 +401,12 @@ final class Engine {
   private void expireRequests() {
     for (Session session : sessions) {
       session.locks.tick(now);
-      for (Waiter waiter : session.locks.waiters()) expire(waiter, session);
+      checkWaiters(session);
     }
+    reads.removeIf(read -> read.result.isDone());
+    unsentReads.clear();
     for (Read read : reads) {
+      if (read.isDue(link, now)) unsentReads.add(read);
       if (now >= read.deadline) {
         read.fail(UNAVAILABLE, read.overload != null ? read.overload : describeOutage());
       } else if (read.deadline >= Clock.NEVER && now >= read.startedAt + Math.min(settings.timeout(), WARN_AFTER)) {
@@ -385,20 +415,47 @@ final class Engine {
     }
   }
 
-  private void expire(Waiter waiter, Session session) {
+  private void checkWaiters(Session session) {
+    Locks locks = session.locks;
+    Waiter oldest = locks.oldestWaiter();
+    if (oldest != null) check(oldest, session); // An outage can begin at any time.
+    List<String> awaited = new ArrayList<>();
+    for (Waiter waiter : locks.checks.due(now)) {
+      if (!check(waiter, session)) continue;
+      long nextAt = waiter.waitUntil + REPLY_SLACK;
+      long longWaitAt = waiter.submittedAt + OpenHolds.OWN_WAIT_SECONDS * SECOND;
+      if (!waiter.wasQueued) {
+        nextAt = Math.min(nextAt, now < warnAt(waiter) ? warnAt(waiter) : now + SECOND);
+      } else if (now < longWaitAt) {
+        nextAt = Math.min(nextAt, longWaitAt);
+      } else if (!waiter.wasCheckedForOwnHolds) {
+        waiter.wasCheckedForOwnHolds = true;
+        for (LockRequest.Claim claim : waiter.request.claims) awaited.add(claim.name());
+      }
+      locks.checks.put(waiter, nextAt);
+    }
+    locks.open.warnOfOwnHolds(awaited, now);
+  }
+
+  /** Fails a waiter whose time is over, or warns of an outage. Returns whether it still waits. */
+  private boolean check(Waiter waiter, Session session) {
     boolean isQueued = waiter.wasQueued && session.isAttached && !pool.isSearching();
     // Even a short wait gets the whole timeout for its first reply, because the client may have to connect first.
-    long timeoutAt = waiter.submittedAt + settings.timeout();
-    if (now >= waiter.waitUntil + REPLY_SLACK && (waiter.wasQueued || now >= timeoutAt)) {
-      if (isQueued) {
-        waiter.failAsBusy();
-      } else {
-        waiter.fail(UNAVAILABLE, describeOutage());
-      }
-      session.locks.withdraw(waiter, now);
-    } else if (!isQueued && now >= Math.min(timeoutAt, waiter.submittedAt + WARN_AFTER)) {
-      warnOfOutage(waiter.request);
+    if (now < waiter.waitUntil + REPLY_SLACK || (!waiter.wasQueued && now < waiter.submittedAt + settings.timeout())) {
+      if (!isQueued && now >= warnAt(waiter)) warnOfOutage(waiter.request);
+      return true;
     }
+    if (isQueued) {
+      waiter.failAsBusy();
+    } else {
+      waiter.fail(UNAVAILABLE, describeOutage());
+    }
+    session.locks.withdraw(waiter, now);
+    return false;
+  }
+
+  private long warnAt(Waiter waiter) {
+    return waiter.submittedAt + Math.min(settings.timeout(), WARN_AFTER);
   }
 
   private void warnOfOutage(LockRequest subject) {
@@ -496,6 +553,7 @@ final class Engine {
     if (link != null && link.connection.link == link) link.connection.close(); // unless the pool has kept it
     link = next;
     for (Session session : sessions) session.onDisconnected();
+    unsentReads.addAll(reads);
     if (next != null) next.connection.startWriter();
   }
 

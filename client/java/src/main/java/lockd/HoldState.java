@@ -8,6 +8,17 @@ import java.util.concurrent.CountDownLatch;
 
 /** What the client knows of a {@link Hold}. It is a separate object, so that the client notices a dropped hold. */
 final class HoldState {
+  /** The garbage collector passes it to {@link OpenHolds#unreachable}. */
+  final class Handle extends WeakReference<Hold> {
+    private Handle(Hold hold) {
+      super(hold, locks.open.unreachable);
+    }
+
+    HoldState state() {
+      return HoldState.this;
+    }
+  }
+
   final Engine engine;
   final Locks locks;
   final Reply.Grant grant;
@@ -23,8 +34,8 @@ final class HoldState {
   volatile List<HoldState> threadHolds;
 
   private final Lease lease;
-  private volatile WeakReference<Hold> handle;
-  private volatile long endsAt = Clock.NEVER; // the end of the maximum hold time
+  private final long sentAt;
+  private volatile Handle handle;
   private volatile boolean isOverdue;
   private volatile String loss;
   // This object's monitor guards the remaining fields.
@@ -40,15 +51,12 @@ final class HoldState {
     this.acquireId = acquireId;
     this.grant = grant;
     lease = locks.lease;
-    if (request.maxHoldMs > 0) {
-      endsAt = sentAt + Lease.certain(request.maxHoldMs * Clock.MILLISECOND);
-      refineMaxHold();
-    }
+    this.sentAt = sentAt;
   }
 
   Hold deliver() {
     Hold hold = new Hold(this);
-    handle = new WeakReference<>(hold);
+    handle = new Handle(hold);
     return hold;
   }
 
@@ -72,12 +80,15 @@ final class HoldState {
 
   /** Returns whether the maximum hold time is over. Once true, the result stays true. */
   boolean isOverdue(long now) {
-    if (now >= endsAt) isOverdue = true;
+    if (now >= endsAt()) isOverdue = true;
     return isOverdue;
   }
 
+  /** Returns a time before which the maximum hold time does not end. Renewals can postpone it. */
   long endsAt() {
-    return endsAt;
+    long maxHoldMs = request.maxHoldMs;
+    if (maxHoldMs == 0) return Clock.NEVER;
+    return Math.max(sentAt + Lease.certain(maxHoldMs * Clock.MILLISECOND), lease.localTimeOf(grant.clusterTimeMs() + maxHoldMs));
   }
 
   boolean isLost() {
@@ -122,11 +133,6 @@ final class HoldState {
   }
 
   // Only the engine calls the remaining methods, and again if a call has thrown.
-
-  /** Each renewal gives a safe end of the maximum hold time, so the latest end counts. */
-  void refineMaxHold() {
-    endsAt = Math.max(endsAt, lease.localTimeOf(grant.clusterTimeMs() + request.maxHoldMs));
-  }
 
   void markClosed() {
     isClosed = true;

@@ -12,6 +12,7 @@ final class Lease {
   private volatile long openedAt; // when the reply to the open arrived; 0 after the first grant
   private volatile boolean hasEnded;
   private long clusterTimeMs; // in the reply to the last renewal
+  private volatile long clusterZeroAt = -Clock.NEVER; // Each renewal gives a safe value, so the latest one counts.
 
   /**
    * The grace period starts with the reply to the open, which can be slow. That is safe, because a grant proves that the
@@ -54,6 +55,7 @@ final class Lease {
     if (remaining(now) == 0 || sentAt < renewedAt) return;
     renewedAt = sentAt;
     clusterTimeMs = replyTimeMs;
+    clusterZeroAt = Math.max(clusterZeroAt, sentAt - certain(replyTimeMs * Clock.MILLISECOND));
   }
 
   void renewGrace(long sentAt, long now) {
@@ -65,8 +67,8 @@ final class Lease {
     return timeMs <= clusterTimeMs;
   }
 
-  /** Returns a time before which the cluster's clock does not reach {@code timeMs}. Only the engine calls this. */
+  /** Returns a time before which the cluster's clock does not reach {@code timeMs}. */
   long localTimeOf(long timeMs) {
-    return renewedAt + certain((timeMs - clusterTimeMs) * Clock.MILLISECOND);
+    return clusterZeroAt + certain(timeMs * Clock.MILLISECOND);
   }
 }

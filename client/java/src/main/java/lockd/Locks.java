@@ -26,6 +26,7 @@ import lockd.Window.Mutation;
 final class Locks {
   private static final int RESERVED_ROOM = Window.SIZE / 2; // for releases and cancellations
   private static final long BLOCKING_MAX = Clock.SECOND;
+  private static final long RENEWAL_INTERVAL_MIN = 50 * Clock.MILLISECOND;
   private static final String UNLOCKED = "an operator has unlocked it";
 
   /** An acquire that was sent in this session. */
@@ -50,12 +51,15 @@ final class Locks {
   byte[] giveBack;
   /** Until this cluster time, a close would release a lost hold as complete. NEVER if one does not end by itself. */
   long lostUntilMs;
-  /** How soon after the last renewal a maximum hold time needs the next one, to be accurate. */
-  long renewWithin = Clock.NEVER;
+  /** A queued request with a maximum hold time was granted, and a fresh renewal makes its end accurate. */
+  boolean needsRenewal;
+  /** When the engine must look at each waiter next. */
+  final Schedule<Waiter> checks = new Schedule<>();
 
   private final Engine engine;
   private final Set<Waiter> unsent = new LinkedHashSet<>();
   private final Map<Waiter, Attempt> sent = new LinkedHashMap<>();
+  private final Schedule<Waiter> byMaxHold = new Schedule<>(); // the queued ones that have one
   private final Map<Long, Attempt> attempts = new HashMap<>();
   private final ArrayDeque<Mutation> urgent = new ArrayDeque<>(); // all mutations except those of waiters
   /** Releases and downgrades, oldest first. */
@@ -88,11 +92,18 @@ final class Locks {
   /** Does everything that depends on time. */
   void tick(long now) {
     timeOutReleases(now - engine.settings.timeout());
-    open.tick(sent.keySet(), now);
-    for (Waiter waiter : sent.keySet()) {
-      if (!waiter.wasQueued || waiter.request.maxHoldMs == 0) continue;
-      renewWithin = Math.min(renewWithin, waiter.request.maxHoldMs * Clock.MILLISECOND);
-    }
+    open.tick(now);
+  }
+
+  /** Returns how soon after the last renewal a maximum hold time needs the next one, to be accurate. */
+  long renewWithin() {
+    return needsRenewal ? 0 : Math.max(byMaxHold.first(), RENEWAL_INTERVAL_MIN);
+  }
+
+  /** Returns null if there is none. */
+  Waiter oldestWaiter() {
+    Set<Waiter> waiters = sent.isEmpty() ? unsent : sent.keySet();
+    return waiters.isEmpty() ? null : waiters.iterator().next();
   }
 
   /** Returns a copy, oldest first. */
@@ -108,15 +119,17 @@ final class Locks {
     // A cancellation can be too late, and the release then follows its reply. A limited wait that overtook this
     // release could find the lock busy.
     waiter.follows = waiter.waitUntil < Clock.NEVER ? lastCancellation : null;
+    checks.put(waiter, waiter.submittedAt);
     unsent.add(waiter);
   }
 
   /** Cancels a request. If its grant is already on the way, it will be released. */
   void withdraw(Waiter waiter, long now) {
     unsent.remove(waiter);
-    Attempt attempt = sent.remove(waiter);
+    checks.remove(waiter);
+    Attempt attempt = sent.get(waiter);
     if (attempt == null) return;
-    attempt.waiter = null;
+    detach(attempt);
     lastCancellation = cancellation(attempt, now);
     urgent.add(lastCancellation);
   }
@@ -332,7 +345,9 @@ final class Locks {
     if (outcome.result() == Reply.Result.GRANTED) {
       onGranted(attempt, outcome.grant(), now);
     } else if (outcome.result() == Reply.Result.QUEUED) {
-      if (attempt.waiter != null) attempt.waiter.wasQueued = attempt.isQueued = true;
+      if (attempt.waiter == null) return;
+      if (attempt.request.maxHoldMs > 0) byMaxHold.put(attempt.waiter, attempt.request.maxHoldMs * Clock.MILLISECOND);
+      attempt.waiter.wasQueued = attempt.isQueued = true;
     } else if (attempt.waiter == null) {
       forget(attempt);
     } else {
@@ -357,7 +372,7 @@ final class Locks {
     if (waiter != null && !attempt.isQueued && attempt.hold.isOverdue(now)) { // Another attempt would be no faster.
       waiter.fail(UNAVAILABLE, "the grant took longer than the maximum hold time of " + waiter.request.maxHoldMs + " ms");
     } else if (waiter != null && attempt.revokedId == 0) {
-      if (attempt.isQueued && attempt.request.maxHoldMs > 0) renewWithin = 0;
+      if (attempt.isQueued && attempt.request.maxHoldMs > 0) needsRenewal = true;
       open.add(attempt.hold);
       waiter.hold = attempt.hold;
       waiter.result.complete(attempt.hold);
@@ -384,6 +399,8 @@ final class Locks {
     Waiter waiter = attempt.waiter;
     attempt.waiter = null;
     sent.remove(waiter);
+    checks.remove(waiter);
+    byMaxHold.remove(waiter);
     return waiter;
   }
 }

@@ -1,9 +1,13 @@
 package lockd;
 
+import java.lang.ref.Reference;
+import java.lang.ref.ReferenceQueue;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
-import java.util.HashSet;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -13,15 +17,16 @@ import java.util.stream.Collectors;
 
 /** The holds of one session that are not closed. It signals their jeopardy and loss, and logs likely mistakes. */
 final class OpenHolds {
-  private static final long OWN_WAIT_SECONDS = 10; // before the warning
+  static final long OWN_WAIT_SECONDS = 10; // before the warning
   private static final int LOGGED_NAMES_MAX = 8;
 
+  final ReferenceQueue<Hold> unreachable = new ReferenceQueue<>();
   private final Set<HoldState> all = new LinkedHashSet<>();
-  private final Set<HoldState> limited = new HashSet<>(); // Their maximum hold time is running.
-  private final Set<HoldState> dropped = new HashSet<>();
-  private final Map<String, Long> warnedAt = new HashMap<>(); // of long waits in the last minute, by name
+  private final Map<String, Integer> countByName = new HashMap<>();
+  private final Schedule<HoldState> limited = new Schedule<>(); // Their maximum hold time is running.
+  private final Map<String, Long> warnedAt = new LinkedHashMap<>(); // of long waits in the last minute, oldest first
+  private ArrayDeque<HoldState> awaited; // by the client's close; null before it
   private boolean isInJeopardy;
-  private long nextScanAt;
 
   /** Signals the loss of holds, and logs one line for them. */
   static void lose(Collection<HoldState> holds, String cause) {
@@ -39,35 +44,40 @@ final class OpenHolds {
     return all.isEmpty();
   }
 
-  /** Returns whether the application can still close a hold that belongs to none of these threads' lists. */
+  /**
+   * Returns whether the application can still close a hold that belongs to none of these threads' lists. The client must
+   * be closed, so that no hold is added later.
+   */
   boolean hasClosableBesides(Set<List<HoldState>> lists) {
-    return all.stream().anyMatch(hold -> !lists.contains(hold.threadHolds) && !hold.isDropped());
+    if (awaited == null) awaited = new ArrayDeque<>(all);
+    for (HoldState hold; (hold = awaited.peek()) != null; awaited.poll()) {
+      if (!hold.isClosed && !lists.contains(hold.threadHolds) && !hold.isDropped()) return true;
+    }
+    return false;
   }
 
   void add(HoldState hold) {
     all.add(hold);
-    if (hold.request.maxHoldMs > 0) limited.add(hold);
+    for (LockRequest.Claim claim : hold.request.claims) countByName.merge(claim.name(), 1, Integer::sum);
+    if (hold.request.maxHoldMs > 0) limited.put(hold, hold.endsAt());
     if (isInJeopardy) hold.setJeopardy(true);
   }
 
   void remove(HoldState hold) {
-    all.remove(hold);
+    if (!all.remove(hold)) return;
     limited.remove(hold);
+    for (LockRequest.Claim claim : hold.request.claims) {
+      countByName.computeIfPresent(claim.name(), (name, count) -> count > 1 ? count - 1 : null);
+    }
   }
 
   void loseAll(String cause) {
     lose(all, cause);
   }
 
-  void onRenewal() {
-    limited.forEach(HoldState::refineMaxHold);
-  }
-
-  /** Returns the nanoseconds until the next maximum hold time ends. */
-  long remaining(long now) {
-    long left = Clock.NEVER;
-    for (HoldState hold : limited) left = Math.min(left, hold.endsAt() - now);
-    return Math.max(left, 0);
+  /** Returns a time before which no maximum hold time ends. */
+  long firstEnd() {
+    return limited.first();
   }
 
   void setJeopardy(boolean isSo) {
@@ -76,35 +86,29 @@ final class OpenHolds {
     isInJeopardy = isSo;
   }
 
-  /** Ends the overdue holds, and logs the warnings that are due. */
-  void tick(Collection<Waiter> waiters, long now) {
-    limited.removeIf(hold -> {
-      if (!hold.isOverdue(now)) return false;
-      lose(List.of(hold), hold.describeLoss());
-      return true;
-    });
-    warnOfOwnHolds(waiters, now);
-    if (now < nextScanAt) return;
-    nextScanAt = now + Clock.SECOND;
+  /** Ends the overdue holds, and logs the dropped ones. */
+  void tick(long now) {
+    for (HoldState hold : limited.due(now)) {
+      if (hold.isOverdue(now)) {
+        lose(List.of(hold), hold.describeLoss());
+        limited.remove(hold);
+      } else {
+        limited.put(hold, hold.endsAt());
+      }
+    }
     warnOfDroppedHolds();
   }
 
-  /** Logs the long waits that may be deadlocks which the cluster cannot detect. */
-  private void warnOfOwnHolds(Collection<Waiter> waiters, long now) {
-    Set<String> awaited = new HashSet<>();
-    for (Waiter waiter : waiters) {
-      if (waiter.wasCheckedForOwnHolds || !waiter.wasQueued) continue;
-      if (now < waiter.submittedAt + OWN_WAIT_SECONDS * Clock.SECOND) continue;
-      waiter.wasCheckedForOwnHolds = true;
-      for (LockRequest.Claim claim : waiter.request.claims) awaited.add(claim.name());
+  /** Logs a long wait for these names, because it may be a deadlock which the cluster cannot detect. */
+  void warnOfOwnHolds(List<String> names, long now) {
+    for (Iterator<Long> times = warnedAt.values().iterator(); times.hasNext(); times.remove()) {
+      if (now - times.next() <= 60 * Clock.SECOND) break;
     }
-    if (awaited.isEmpty()) return;
-    warnedAt.values().removeIf(time -> now - time > 60 * Clock.SECOND);
-    awaited.removeAll(warnedAt.keySet());
-    List<String> own = all.stream().flatMap(hold -> hold.request.claims.stream()).map(LockRequest.Claim::name)
-        .filter(awaited::contains).distinct().toList();
+    List<String> own = new ArrayList<>();
+    for (String name : names) {
+      if (countByName.containsKey(name) && warnedAt.putIfAbsent(name, now) == null) own.add(name);
+    }
     if (own.isEmpty()) return;
-    for (String name : own) warnedAt.put(name, now);
     Threads.warn("still waiting for " + quote(own) + " after " + OWN_WAIT_SECONDS + " s, which this client itself "
         + "holds; if the holder waits for this request, that is a deadlock", null);
   }
@@ -112,8 +116,9 @@ final class OpenHolds {
   /** They are not released, because a program may mean to keep a lock until it exits. */
   private void warnOfDroppedHolds() {
     List<HoldState> found = new ArrayList<>();
-    for (HoldState hold : all) {
-      if (hold.isDropped() && !hold.isLost() && dropped.add(hold)) found.add(hold);
+    for (Reference<?> handle; (handle = unreachable.poll()) != null; ) {
+      HoldState hold = ((HoldState.Handle) handle).state();
+      if (!hold.isClosed && !hold.isLost()) found.add(hold);
     }
     if (found.isEmpty()) return;
     Threads.warn("the hold of " + names(found) + " is unreachable but was never closed, so it stays held until it "

@@ -29,8 +29,12 @@ final class Read {
   }
 
   /** {@code link} may be null. */
-  void sendIfDue(Link link, long now) {
-    if (link == null || sentOn == link || now < retryAt || !link.hasRoom()) return;
+  boolean isDue(Link link, long now) {
+    return sentOn != link && now >= retryAt && !result.isDone();
+  }
+
+  /** Runs {@code onResult} if the reply is final. */
+  void send(Link link, long now, Runnable onResult) {
     sentOn = link;
     link.send(opcode, payload, now, (reply, time) -> {
       if (!(reply instanceof Reply.Failure failure)) {
@@ -42,6 +46,7 @@ final class Read {
       } else {
         fail(failure.reason(), failure.message());
       }
+      if (result.isDone()) onResult.run();
     });
   }
 }

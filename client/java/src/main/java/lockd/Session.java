@@ -103,20 +103,35 @@ final class Session {
     locks.send(link, now);
   }
 
+  /** Returns until when the session needs no timer, provided that its link works. */
+  long quietUntil(Link link, long now) {
+    if (!isAttached || !locks.isSettled()) return now;
+    return Math.min(Math.min(renewalDueAt(), pingDueAt(link, locks.isEmpty())), locks.open.firstEnd());
+  }
+
+  private long renewalDueAt() {
+    return Math.min(renewAt, keepAliveSentAt + locks.renewWithin());
+  }
+
+  /** Pings reveal a silent leader long before the lease ends, and renew the grace period. */
+  private long pingDueAt(Link link, boolean isEmpty) {
+    if (isPinging) return NEVER;
+    long pingAfter = Timers.clamp(settings.outageMax() / 10, 100 * MILLISECOND, 500 * MILLISECOND);
+    if (settings.grace() > 0) return pingSentAt + pingAfter;
+    if (isEmpty) return NEVER;
+    // While a waiter pings less, renewals still reveal silence in time.
+    return Math.max(link.heardAt + pingAfter, locks.open.isEmpty() ? pingSentAt + waiterInterval : -NEVER);
+  }
+
   private void renewIfDue(Link link, boolean isEmpty, long now) {
-    if (now >= Math.min(renewAt, keepAliveSentAt + locks.renewWithin)) {
+    if (now >= renewalDueAt()) {
       keepAliveSentAt = now;
-      locks.renewWithin = NEVER;
+      locks.needsRenewal = false;
       // Until the reply arrives, renewals are more frequent, so that a slow commit can use most of the lease.
       renewAt = now + renewalInterval() / 3;
       send(link, Frame.KEEP_ALIVE, Requests.keepAlive(id(), ++transmission, locks.window.takeReceivedOutcomes()), now);
     }
-    // Pings reveal a silent leader long before the lease ends, and renew the grace period.
-    long pingAfter = Math.min(Math.max(settings.outageMax() / 10, 100 * MILLISECOND), 500 * MILLISECOND);
-    long since = settings.grace() > 0 ? pingSentAt : isEmpty ? NEVER : link.heardAt;
-    // While a waiter pings less, renewals still reveal silence in time.
-    boolean mayWait = settings.grace() == 0 && locks.open.isEmpty() && now < pingSentAt + waiterInterval;
-    if (!isPinging && !mayWait && now >= since + pingAfter) {
+    if (now >= pingDueAt(link, isEmpty)) {
       pingSentAt = now;
       isPinging = true;
       send(link, Frame.PING, Requests.ping(id(), epoch, ++transmission), now);
@@ -181,7 +196,6 @@ final class Session {
     // Marks come first: the renewal must not extend a revoked hold, and a revoked grant must not be delivered.
     locks.onRevoked(reply.revoked(), now);
     locks.lease.renew(sentAt, reply.clusterTimeMs(), now);
-    locks.open.onRenewal();
     if (sentAt == keepAliveSentAt) renewAt = sentAt + renewalInterval();
     if (opcode == Frame.KEEP_ALIVE) return;
     locks.lease.renewGrace(sentAt, now);
