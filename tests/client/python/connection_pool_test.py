@@ -52,6 +52,17 @@ class ConnectionPoolTest(CoreTestCase):
             self.run_for(2 * TTL)
             self.assertEqual((self.dialed().count("a"), hold.loss), (dials, ""))
 
+    def test_a_read_waits_briefly_for_room_in_the_quota_of_connections(self) -> None:
+        """After a rotation of the access token, the node may still count the connection that the client has just closed."""
+        refusal = pb.Error(code=pb.ERROR_CODE_RESOURCE_EXHAUSTED, limit_name=b"quota.connections", message=b"over quota",
+                           retry_after_ms=100)
+        self.nodes["a"][wire.WATCH] = lambda request: refusal if self.now < 0.2 else pb.WatchReply(through_index=7)
+        call = self.do(Call(wire.WATCH, pb.WatchRequest(), "watch"), 1)
+        call.raise_failure()
+        self.assertEqual(call.reply.through_index, 7)
+        self.nodes["a"][wire.WATCH] = refusal
+        self.assert_fails(self.do(Call(wire.WATCH, pb.WatchRequest(), "watch"), 1), lockd.Unavailable, "over quota")
+
     def test_a_watch_leaves_a_leader_that_is_stopped_or_cut_off(self) -> None:
         cut_off = {wire.HELLO: HANG_UP, wire.WATCH: pb.WatchReply(), wire.STATUS: pb.StatusReply(leader_id=0)}
         for fault in (cut_off, dict.fromkeys([*REPLIES, wire.WATCH], SILENT)):

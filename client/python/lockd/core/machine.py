@@ -14,7 +14,7 @@ from .connection_pool import ConnectionPool, Mode
 from .link import LONG_POLL, Link, LinkIdentity
 from .locks import busy, not_granted, refusal
 from .operations import NEVER, Acquire, Call, Config, Drain, Failure, Operation, Outputs, Release, SetValue
-from .session import Session
+from .session import LIMIT_RETRY, Session
 from .timers import MEMBERS_AGE
 
 _WARN_AFTER = 10.0  # seconds of a wait without a cluster
@@ -49,7 +49,7 @@ class Machine:
         self._sessions: list[Session] = []  # Only the last one can take new requests.
         self._calls: set[Call] = set()
         self._unsent_calls: OrderedDict[Call, None] = OrderedDict()
-        self._calls_paused_until = -NEVER  # while the principal is above its request rate
+        self._calls_paused_until = -NEVER  # while the principal is above a quota
         self._drains: list[Drain] = []
         self._timers: list[tuple[float, int, Operation]] = []  # a heap; completed operations are removed lazily
         self._timers_max = 64
@@ -457,7 +457,7 @@ class Machine:
 
     def _on_call_reply(self, call: Call, reply: Any, now: float) -> None:
         is_exhausted = isinstance(reply, pb.Error) and reply.code == pb.ERROR_CODE_RESOURCE_EXHAUSTED
-        if is_exhausted and (reply.limit_name == b"quota.requests_per_s" or call.opcode == wire.ABANDON):
+        if is_exhausted and self._waits_for_room(call, reply.limit_name, now):
             call.throttle = wire.text(reply.message)
             self._calls_paused_until = now + min(max(reply.retry_after_ms / 1000, 0.02), 1.0)
             if not call.is_done:
@@ -474,6 +474,16 @@ class Machine:
             if call.opcode == wire.WATCH and not reply.events:
                 # A node that is cut off from the cluster still replies to watches, so it looks like an idle cluster.
                 self._request_status(LONG_POLL / 2, now)
+
+    @staticmethod
+    def _waits_for_room(call: Call, limit_name: bytes, now: float) -> bool:
+        if call.opcode == wire.ABANDON or limit_name == b"quota.requests_per_s":
+            return True
+        if limit_name != b"quota.connections":
+            return False
+        # The node may not have noticed yet that this client has closed its previous connection.
+        call.limit_retries_until = min(call.limit_retries_until, now + LIMIT_RETRY)
+        return now < call.limit_retries_until
 
     def _request_status(self, age_max: float, now: float) -> None:
         """Asks the node for the members and whether it knows a leader, unless it was asked within `age_max`."""

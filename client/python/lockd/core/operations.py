@@ -130,7 +130,8 @@ class Call(Operation):
     """A read. It needs no session, and is repeated after a failover."""
     reply: Any = None
     cluster_id = 0  # of the reply
-    throttle = ""  # the node's message, if the call had to wait for the quota of requests
+    throttle = ""  # the node's message, if the call had to wait for a quota
+    limit_retries_until = NEVER  # set when the call first meets the quota of connections
 
     def __init__(self, opcode: int, request: Any, subject: str) -> None:
         self.opcode, self.request = opcode, request

@@ -9,7 +9,7 @@ from .locks import Locks, not_granted, refusal
 from .operations import NEVER, Acquire, Config, GiveBack, Outputs
 
 _IDLE_MAX = 60.0  # seconds after which a session without locks is closed
-_LIMIT_RETRY = 0.5  # seconds for which an open is repeated before a quota or a limit of the cluster is reported
+LIMIT_RETRY = 0.5  # seconds for which a request is repeated before a quota or a limit of the cluster is reported
 
 
 class Session:
@@ -230,7 +230,7 @@ class Session:
 
     def _on_limit(self, message: str, now: float) -> None:
         """Handles an open that has met a quota or a limit. Requests that may still wait keep waiting."""
-        self._limit_retries_until = min(self._limit_retries_until, now + _LIMIT_RETRY)
+        self._limit_retries_until = min(self._limit_retries_until, now + LIMIT_RETRY)
         if now < self._limit_retries_until:
             return
         self.locks.fail_overdue_requests(message, now)
