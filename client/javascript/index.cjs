@@ -301,8 +301,7 @@ var CallAttempt = class {
     this.url = `${withoutPassword(this.endpoint)}/v1/${path}`;
     this.expectedId = expectedCluster(cluster, path, body);
     const deadline = path === "leases" ? notAfter(Date.now(), margin, cluster.skew_ms) : void 0;
-    this.init = {
-      ...init,
+    this.init = Object.assign({}, init, {
       method: body ? "POST" : "GET",
       headers: requestHeaders(init?.headers, deadline, this.expectedId),
       // A framework may give `fetch` a cache, whose reply would renew nothing. Depending on the route, Next.js obeys
@@ -314,7 +313,7 @@ var CallAttempt = class {
       body: JSON.stringify(body),
       signal: this.controller.signal,
       endpoint: this.endpoint
-    };
+    });
   }
 };
 function requestHeaders(given, deadline, clusterId) {
@@ -522,7 +521,7 @@ var Call = class {
     const [oldest] = this.#open;
     if (oldest && oldest.age() > SILENCE_MS) oldest.controller.abort();
     this.#open.add(attempt);
-    return (this.#cluster.send ?? send)(attempt.url, { ...attempt.init, onDial }, attempt.round);
+    return (this.#cluster.send ?? send)(attempt.url, { onDial, ...attempt.init }, attempt.round);
   }
   /** @type {(attempt: CallAttempt, response: Promise<Reply>) => Promise<void>} */
   async #receive(attempt, response) {
@@ -551,7 +550,7 @@ var Call = class {
     const json = await readReply(response, Boolean(this.#request.body?.lease));
     if (status === 202 && attempt.number < this.#count.attempts) return;
     if (!id && [201, 400].includes(status)) this.#cluster.onUnnamed?.(withoutPassword(attempt.endpoint));
-    this.#onReply(attempt, { ...json, ok, age: attempt.age, cluster: id });
+    this.#onReply(attempt, Object.assign({}, json, { ok, age: attempt.age, cluster: id }));
   }
   /** @param {string} id the cluster that has refused an attempt, which was meant for another */
   #onWrongCluster(id) {
@@ -599,7 +598,7 @@ var Call = class {
     const { body } = this.#request;
     const { attempts, unsent } = this.#count;
     if (body && attempts > unsent) sentBodies.add(body);
-    return { ...this.#outcome, attempts: attempts - unsent };
+    return { attempts: attempts - unsent, ...this.#outcome };
   }
 };
 
@@ -1004,7 +1003,7 @@ function toRequest(names, options) {
   checkOptions(options, LOCK_OPTIONS);
   checkUnicode("the value", options.value);
   const { mode, permits, of, waitMs = Infinity } = options;
-  const claims = [names].flat().map((each) => typeof each === "string" ? { name: each } : each).map((claim) => (claim?.mode ?? claim?.permits ?? claim?.of) === void 0 ? { ...claim, mode, permits, of } : claim);
+  const claims = [names].flat().map((each) => typeof each === "string" ? { name: each } : each).map((claim) => (claim?.mode ?? claim?.permits ?? claim?.of) === void 0 ? Object.assign({}, claim, { mode, permits, of }) : claim);
   for (const claim of claims) checkOptions(claim, ["name", "mode", "permits", "of"]);
   return {
     locks: claims.map((claim) => ({ ...claim, name: escapeName(claim?.name) })),
@@ -1103,7 +1102,7 @@ function checkPem(ca, cert, key = "") {
   );
 }
 function sendAs(url, init, round, { agent = url.startsWith("https:") ? httpsAgent : httpAgent, token }) {
-  const authorized = token ? { ...init, headers: { ...init.headers, authorization: `Bearer ${token}` } } : init;
+  const authorized = token ? { ...init, headers: { authorization: `Bearer ${token}`, ...init.headers } } : init;
   return send(url, authorized, round, init.dispatcher ? void 0 : agent);
 }
 var Credentials = class {
@@ -1412,7 +1411,7 @@ var Client = class {
     const claims = request.locks;
     const shown = show(claims);
     const endWait = this.#startWait(shown, claims);
-    const held = await hold(this.#cluster, { ...request, owner: this.#owner }, options.signal, {
+    const held = await hold(this.#cluster, { owner: this.#owner, ...request }, options.signal, {
       onJeopardy: options.onJeopardy,
       onLost: (cause) => this.#log(`lockd: lost ${shown}: ${cause}`),
       onUnreleased: (cause) => this.#log(`lockd: ${shown} may stay locked until its TTL ends, because the release failed: ${cause}`),

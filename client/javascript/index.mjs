@@ -91,7 +91,7 @@ export class Client {
     const claims = request.locks;
     const shown = show(claims);
     const endWait = this.#startWait(shown, claims);
-    const held = await hold(this.#cluster, {...request, owner: this.#owner}, options.signal, {
+    const held = await hold(this.#cluster, {owner: this.#owner, ...request}, options.signal, {
       onJeopardy: options.onJeopardy,
       onLost: (cause) => this.#log(`lockd: lost ${shown}: ${cause}`),
       onUnreleased: (cause) => this.#log(`lockd: ${shown} may stay locked until its TTL ends, because the release failed: ${cause}`),

@@ -249,8 +249,7 @@ class CallAttempt {
     this.url = `${withoutPassword(this.endpoint)}/v1/${path}`;
     this.expectedId = expectedCluster(cluster, path, body);
     const deadline = path === "leases" ? notAfter(Date.now(), margin, cluster.skew_ms) : undefined;
-    this.init = {
-      ...init,
+    this.init = Object.assign({}, init, {
       method: body ? "POST" : "GET",
       headers: requestHeaders(init?.headers, deadline, this.expectedId),
       // A framework may give `fetch` a cache, whose reply would renew nothing. Depending on the route, Next.js obeys
@@ -259,7 +258,7 @@ class CallAttempt {
       body: JSON.stringify(body),
       signal: this.controller.signal,
       endpoint: this.endpoint,
-    };
+    });
   }
 }
 
@@ -398,7 +397,7 @@ class Call {
     const [oldest] = this.#open;
     if (oldest && oldest.age() > SILENCE_MS) oldest.controller.abort();
     this.#open.add(attempt);
-    return (this.#cluster.send ?? send)(attempt.url, {...attempt.init, onDial}, attempt.round);
+    return (this.#cluster.send ?? send)(attempt.url, {onDial, ...attempt.init}, attempt.round);
   }
 
   /** @type {(attempt: CallAttempt, response: Promise<Reply>) => Promise<void>} */
@@ -429,7 +428,7 @@ class Call {
     const json = await readReply(response, Boolean(this.#request.body?.lease));
     if (status === 202 && attempt.number < this.#count.attempts) return; // A later attempt has taken over the wait.
     if (!id && [201, 400].includes(status)) this.#cluster.onUnnamed?.(withoutPassword(attempt.endpoint));
-    this.#onReply(attempt, {...json, ok, age: attempt.age, cluster: id});
+    this.#onReply(attempt, Object.assign({}, json, {ok, age: attempt.age, cluster: id}));
   }
 
   /** @param {string} id the cluster that has refused an attempt, which was meant for another */
@@ -483,7 +482,7 @@ class Call {
     const {body} = this.#request;
     const {attempts, unsent} = this.#count;
     if (body && attempts > unsent) sentBodies.add(body);
-    return {...this.#outcome, attempts: attempts - unsent};
+    return {attempts: attempts - unsent, ...this.#outcome};
   }
 }
 

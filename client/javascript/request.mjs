@@ -47,7 +47,7 @@ export function toRequest(names, options) {
   checkUnicode("the value", options.value);
   const {mode, permits, of, waitMs = Infinity} = options;
   const claims = [names].flat().map((each) => (typeof each === "string" ? {name: each} : each))
-    .map((claim) => ((claim?.mode ?? claim?.permits ?? claim?.of) === undefined ? {...claim, mode, permits, of} : claim));
+    .map((claim) => ((claim?.mode ?? claim?.permits ?? claim?.of) === undefined ? Object.assign({}, claim, {mode, permits, of}) : claim));
   for (const claim of claims) checkOptions(claim, ["name", "mode", "permits", "of"]);
   return {
     locks: claims.map((claim) => ({...claim, name: escapeName(claim?.name)})),

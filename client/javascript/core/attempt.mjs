@@ -29,8 +29,7 @@ export class CallAttempt {
     this.url = `${withoutPassword(this.endpoint)}/v1/${path}`;
     this.expectedId = expectedCluster(cluster, path, body);
     const deadline = path === "leases" ? notAfter(Date.now(), margin, cluster.skew_ms) : undefined;
-    this.init = {
-      ...init,
+    this.init = Object.assign({}, init, {
       method: body ? "POST" : "GET",
       headers: requestHeaders(init?.headers, deadline, this.expectedId),
       // A framework may give `fetch` a cache, whose reply would renew nothing. Depending on the route, Next.js obeys
@@ -39,7 +38,7 @@ export class CallAttempt {
       body: JSON.stringify(body),
       signal: this.controller.signal,
       endpoint: this.endpoint,
-    };
+    });
   }
 }
 

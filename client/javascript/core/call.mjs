@@ -102,7 +102,7 @@ class Call {
     const [oldest] = this.#open;
     if (oldest && oldest.age() > SILENCE_MS) oldest.controller.abort();
     this.#open.add(attempt);
-    return (this.#cluster.send ?? send)(attempt.url, {...attempt.init, onDial}, attempt.round);
+    return (this.#cluster.send ?? send)(attempt.url, {onDial, ...attempt.init}, attempt.round);
   }
 
   /** @type {(attempt: CallAttempt, response: Promise<Reply>) => Promise<void>} */
@@ -133,7 +133,7 @@ class Call {
     const json = await readReply(response, Boolean(this.#request.body?.lease));
     if (status === 202 && attempt.number < this.#count.attempts) return; // A later attempt has taken over the wait.
     if (!id && [201, 400].includes(status)) this.#cluster.onUnnamed?.(withoutPassword(attempt.endpoint));
-    this.#onReply(attempt, {...json, ok, age: attempt.age, cluster: id});
+    this.#onReply(attempt, Object.assign({}, json, {ok, age: attempt.age, cluster: id}));
   }
 
   /** @param {string} id the cluster that has refused an attempt, which was meant for another */
@@ -187,6 +187,6 @@ class Call {
     const {body} = this.#request;
     const {attempts, unsent} = this.#count;
     if (body && attempts > unsent) sentBodies.add(body);
-    return {...this.#outcome, attempts: attempts - unsent};
+    return {attempts: attempts - unsent, ...this.#outcome};
   }
 }

@@ -16,7 +16,7 @@ import {fileURLToPath} from "node:url";
 /** @typedef {() => Promise<unknown>} Cycle */
 
 const PLAIN = "node:http";
-const WARM_UP_ROUNDS = 10; // The compiler needs some thousand cycles.
+const WARM_UP_ROUNDS = 25; // The compiler needs about 10,000 cycles.
 const ROUNDS = 15;
 const CYCLES = 400;
 
