@@ -1,17 +1,18 @@
 """Runs the cells of a scene. Each input has its own cluster, and the inputs take turns, so that noise affects them alike."""
 import contextlib
 import dataclasses
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
-from costs import Cost, Trial, measure_idle
+from costs import Cost, Trial, measure_idle, timed_rounds
 from features import Feature, Scene
 from interfaces import Interface
 from runner.verdicts import Violation
 from testbed import Failure, Settings, Testbed, TimeLimit
 
-# Adds rounds to a trial, and yields whenever another trial may have a turn.
-Method = Callable[[Feature, Trial], Iterator[None]]
-
+RATIO_MAX = 2
+# A ratio between these two gets further measurements, because a busy machine can cause it.
+_NOISE_MAX = 6
+_MEASUREMENTS_MAX = 3
 _PREPARATION_TIME_LIMITS = 4
 
 
@@ -63,7 +64,7 @@ class _Input:
             self.result = Result(self._size, error=f"{stage}{error}", is_timed_out=isinstance(error, TimeLimit))
 
 
-def run_scene(scene: Scene, interfaces: Sequence[Interface], settings: Settings, method: Method) -> Iterator[Cell]:
+def run_scene(scene: Scene, interfaces: Sequence[Interface], settings: Settings, seconds: float) -> Iterator[Cell]:
     """Yields a cell for each feature of each interface that offers it."""
     beds: dict[int, Testbed] = {}
     try:
@@ -75,7 +76,7 @@ def run_scene(scene: Scene, interfaces: Sequence[Interface], settings: Settings,
                 beds[index] = beds.get(index) or Testbed(settings)
                 inputs.append(_Input(beds[index], scene, interface, size))
             for feature in features:
-                _run_cell(feature, inputs, method)
+                _run_cell(feature, inputs, seconds)
                 yield Cell(feature, interface.name, [each.result for each in inputs])
             for bed in beds.values():
                 bed.dismiss(interface)
@@ -86,17 +87,32 @@ def run_scene(scene: Scene, interfaces: Sequence[Interface], settings: Settings,
             bed.close()
 
 
-def _run_cell(feature: Feature, inputs: Sequence[_Input], method: Method) -> None:
+def _run_cell(feature: Feature, inputs: Sequence[_Input], seconds: float) -> None:
     trials = {each: trial for each in inputs if (trial := each.start(feature))}
     if any(trial.workload.is_idle for trial in trials.values()):
         measure_idle(list(trials.values()))
-    turns = {each: method(feature, trial) for each, trial in trials.items() if not trial.workload.is_idle}
+    else:
+        for _ in range(_MEASUREMENTS_MAX):
+            _take_turns({each: timed_rounds(trial, seconds) for each, trial in trials.items()})
+            trials = {each: trial for each, trial in trials.items() if not each.result.error}
+            if not _may_be_noise([trial.median() for trial in trials.values()]):
+                break
+    for each, trial in trials.items():
+        each.result.cost = trial.median()
+
+
+def _take_turns(turns: dict[_Input, Iterator[None]]) -> None:
     while turns:
         for each, rounds in list(turns.items()):
             with each.recording_failure():
                 if next(rounds, True) is None:
                     continue
             del turns[each]
-    for each, trial in trials.items():
-        if not each.result.error:
-            each.result.cost = trial.median()
+
+
+def _may_be_noise(costs: Sequence[Cost]) -> bool:
+    if len(costs) < 2:
+        return False
+    small, large = costs
+    ratio = max(large.client_us / max(small.client_us, 1e-3), large.nodes_us / small.nodes_us)
+    return RATIO_MAX < ratio < _NOISE_MAX

@@ -68,8 +68,12 @@ TIME_ENTRY_INTERVAL = 0.5  # So often, the leader may commit an entry that only 
 
 def allowance(interface: Interface, feature: str) -> Budget:
     """Returns what an interface may need beyond the budget."""
+    waits = feature in ("contended", "semaphore")
     if interface.name == "lockctl" and feature != "observe":
-        return Budget(0, 0, NODES)  # Each operation is a new process, which asks all endpoints for their cluster.
+        # Each operation is a new process, which asks all endpoints for their cluster, and after a second for the members.
+        return Budget(int(waits), 0, NODES)
+    if interface.name == "javascript" and waits:
+        return Budget(0, 1)  # After a wait, an HTTP caller renews its lease before it works.
     if interface.name == "javascript" and feature == "once":
         return Budget(0, 1)  # The marker has a delay, so its acquire cannot be part of the entry that opens its lease.
     return Budget(0, 0)

@@ -63,16 +63,19 @@ def several_names(user: User, size: int) -> Workload:
     return Workload(user.load("guard", ",".join(f"{user.prefix}{size}-names/{n}" for n in range(size))).resume, size)
 
 
+def other_readers(user: User, size: int) -> None:
+    hold(user, user.prefix + "readers", size, "shared")
+
+
 def shared_cycle(user: User, size: int) -> Workload:
-    name = f"{user.prefix}{size}-readers"
-    hold(user, name, size, "shared")
-    return Workload(user.load("guard", name, mode="shared").resume)
+    return Workload(user.load("guard", user.prefix + "readers", mode="shared").resume)
 
 
 def hand_overs(user: User, name: str, waiters: int, mode: str) -> Workload:
     load = user.load("guard", name, waiters + 1, mode)
-    if not poll(lambda: user.bed.cluster.waiters(name) == waiters, user.bed.time_left()):
-        raise TimeLimit(f"only {user.bed.cluster.waiters(name)} of {waiters} waiters have queued in time")
+    queued = min(waiters, user.interface.queued_max)
+    if not poll(lambda: user.bed.cluster.waiters(name) >= queued, user.bed.time_left()):
+        raise TimeLimit(f"only {user.bed.cluster.waiters(name)} of {queued} waiters have queued in time")
     return Workload(load.resume)
 
 
@@ -81,9 +84,11 @@ def contended(user: User, size: int) -> Workload:
 
 
 def semaphore(user: User, size: int) -> Workload:
-    name, mode = f"{user.prefix}{size}-permits", f"permits:1:{size + 1}"
-    hold(user, name, size, mode)
-    return hand_overs(user, name, size, mode)
+    return hand_overs(user, user.prefix + "semaphore", size, f"permits:1:{size + 1}")
+
+
+def all_permits_but_one(user: User, size: int) -> None:
+    hold(user, user.prefix + "semaphore", size, f"permits:1:{size + 1}")
 
 
 def new_leaders(user: User, operation: str, name: str, observers: int) -> Workload:
@@ -167,10 +172,11 @@ SCENES = [
         Feature("cycle-max-hold", "guard", "cycle", repeated("guard", HOUR)),
     ], own_holds(HOUR), holds_max, spoils_cluster=True),
     Scene("names", (8, NAMES_MAX), [Feature("several-names", "guard", "name", several_names)]),
-    Scene("other readers", (2, 10_000), [Feature("shared", "guard", "cycle", shared_cycle)],
-          size_max=lambda interface: interface.holds_max),
+    Scene("other readers", (2, 10_000), [Feature("shared", "guard", "cycle", shared_cycle)], other_readers,
+          lambda interface: interface.holds_max),
     Scene("waiters", (3, 2000), [Feature("contended", "guard", "hand-over", contended)], size_max=workers_max),
-    Scene("waiters, and as many holders", (3, 2000), [Feature("semaphore", "guard", "hand-over", semaphore)], size_max=workers_max),
+    Scene("waiters, and as many holders", (3, 2000), [Feature("semaphore", "guard", "hand-over", semaphore)], all_permits_but_one,
+          lambda interface: min(interface.workers_max, interface.holds_max)),
     Scene("observers", (10, 100), [Feature("observe", "observe", "term and observer", observers)], size_max=workers_max),
     Scene("returned locks", (100, 2000), [
         Feature("list", "list", "lock", read_many("list", "exclusive")),

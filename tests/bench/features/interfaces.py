@@ -18,6 +18,7 @@ class Interface:
     operations: str  # those that its adapter offers for the command `load`
     holds_max: int = 1_000_000
     workers_max: int = 1_000_000
+    queued_max: int = 1_000_000  # Further waiters for one name wait inside the client.
     has_jit: bool = False
 
     def offers(self, operation: str) -> bool:
@@ -34,9 +35,9 @@ def all_interfaces(programs: Path) -> list[Interface]:
         Interface("asyncio", [str(ADAPTERS / "python_asyncio.py")], python),
         Interface("go", [str(ROOT / "build/go/bin/conformance_go")], "guard hold election once observe"),
         Interface("java", [str(ADAPTERS / "java.sh")], "guard hold mutex election once observe", has_jit=True),
-        # Each hold is a lease with its own renewals, and each waiter has its own connection.
+        # Each hold is a lease with its own renewals.
         Interface("javascript", ["node", str(ADAPTERS / "javascript.mjs")], "guard hold election once", holds_max=1000,
-                  workers_max=200, has_jit=True),
+                  queued_max=32, has_jit=True),
         # Each hold, waiter and observer is a process.
         Interface("lockctl", [str(ADAPTERS / "lockctl.py")], "guard election once observe list watch jobs", workers_max=40),
     ]

@@ -24,7 +24,6 @@ def main() -> int:
     parser.add_argument("--small", action="store_true", help="leave out the large inputs")
     arguments = parse_arguments(parser)
     import cells
-    import costs
     import features
     import report
     from testbed import Settings
@@ -40,7 +39,7 @@ def main() -> int:
     rows, has_failed = [], False
     for scene in scenes:
         found = list(cells.run_scene(dataclasses.replace(scene, sizes=scene.sizes[:1]) if arguments.small else scene,
-                                     arguments.interfaces, settings, lambda _, trial: costs.timed_rounds(trial, arguments.seconds)))
+                                     arguments.interfaces, settings, arguments.seconds))
         print(report.markdown(scene, names, found), flush=True)
         has_failed |= any(result.error and not result.is_timed_out for cell in found for result in cell.results)
         rows += [report.as_json(scene, cell) for cell in found]

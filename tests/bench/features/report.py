@@ -2,10 +2,9 @@
 import dataclasses
 from collections.abc import Sequence
 
-from cells import Cell
+from cells import RATIO_MAX, Cell
 from features import Scene
 
-_RATIO_MAX = 2
 _HEAD = ("feature", "interface", "input", "client µs", "×", "nodes µs", "×", "round trips", "commits", "handshakes", "wake-ups")
 
 
@@ -53,7 +52,7 @@ def _ratio(cell: Cell, field: str) -> float | None:
 
 def _ratio_text(cell: Cell, field: str) -> str:
     ratio = _ratio(cell, field)
-    return "" if ratio is None else f"**{_number(ratio)}**" if ratio > _RATIO_MAX else _number(ratio)
+    return "" if ratio is None else f"**{_number(ratio)}**" if ratio > RATIO_MAX else _number(ratio)
 
 
 def _number(value: float) -> str:
