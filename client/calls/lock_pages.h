@@ -67,6 +67,7 @@ class PageCollector final : public PageTaker<Record> {
 
 struct ContendedPagesCall;
 struct LockPagesCall;
+struct MarkerPagesCall;
 struct SessionPagesCall;
 }  // namespace internal
 
@@ -78,6 +79,14 @@ auto ReadLockPages(Client& client, std::string prefix, PageTaker<LockRecord>* ta
                    ReadOptions options, CompletionToken&& token) {
   return client.InitiateCall<internal::LockPagesCall, absl::Status>(token, std::move(prefix), taker,
                                                                     options);
+}
+
+// Like ReadLockPages, but may leave out any lock that is not a marker of `once`.
+template <typename CompletionToken>
+auto ReadMarkerPages(Client& client, std::string prefix, PageTaker<LockRecord>* taker,
+                     ReadOptions options, CompletionToken&& token) {
+  return client.InitiateCall<internal::MarkerPagesCall, absl::Status>(token, std::move(prefix),
+                                                                      taker, options);
 }
 
 // Like ReadLockPages, but `taker` receives one page with the locks that have the most waiters.

@@ -149,6 +149,23 @@ struct LockPagesCall : ReadCall {
 template struct CallStarter<LockPagesCall, absl::Status, std::string, PageTaker<LockRecord>*,
                             ReadOptions>;
 
+struct MarkerPagesCall : ReadCall {
+  static asio::awaitable<absl::Status> Run(CallContext& call, std::string prefix,
+                                           PageTaker<LockRecord>* taker, ReadOptions options) {
+    pb::ListLocksRequest request = LocksWithPrefix(std::move(prefix));
+    request.set_only_closed(true);
+    absl::Status status = co_await ReadPages<LockList>(call, request, options, taker);
+    if (!absl::IsInvalidArgument(status)) co_return status;
+    // A node of 0.8.0 does not know the filter.
+    status = taker->StartOver();
+    if (!status.ok()) co_return status;
+    request.clear_only_closed();
+    co_return co_await ReadPages<LockList>(call, request, options, taker);
+  }
+};
+template struct CallStarter<MarkerPagesCall, absl::Status, std::string, PageTaker<LockRecord>*,
+                            ReadOptions>;
+
 struct ContendedPagesCall : ReadCall {
   static asio::awaitable<absl::Status> Run(CallContext& call, PageTaker<LockRecord>* taker,
                                            ReadOptions options) {

@@ -331,23 +331,31 @@ LockView LockDatabase::GetLock(absl::string_view name, size_t holds_max) const {
 
 uint64_t LockDatabase::ListLocks(absl::string_view prefix, uint64_t cursor, size_t count_max,
                                  std::vector<LockView>* locks, const Rights* rights,
-                                 size_t* scan_budget) const {
+                                 size_t* scan_budget, bool only_closed) const {
   // The cursor is a slab id: a lock keeps its record, hence its place, while it is held.
   const Slab<LockRecord>& slab = tables_.locks.slab();
-  const uint64_t end = std::min<uint64_t>(slab.end_index(), cursor + kListedRecordsMax);
+  const bool reads_all = rights == nullptr || rights->Allow(Verb::kRead, prefix);
+  const FolderKey folder(reads_all ? prefix : "");
+  size_t own_budget = kListedRecordsMax;
+  if (scan_budget == nullptr) scan_budget = &own_budget;
   size_t count = 0;
-  for (; cursor < end && count < count_max; ++cursor) {
-    if (scan_budget != nullptr && *scan_budget == 0) break;
-    if (scan_budget != nullptr) --*scan_budget;
+  while (cursor < slab.end_index() && count<count_max&& * scan_budget> 0) {
+    --*scan_budget;
     const LockSlot lock(static_cast<uint32_t>(cursor));
+    uint64_t next = tables_.locks.lock_folders().Skip(cursor, folder);
+    if (only_closed && reads_all) next = std::max(next, tables_.locks.ever_closed().Skip(cursor));
+    cursor = std::max(next, cursor + 1);
+    if (next != lock.index()) continue;
     if (!slab.IsLive(lock) || !absl::StartsWith(slab[lock].name.view(), prefix)) continue;
     if (rights != nullptr && !rights->Allow(Verb::kRead, slab[lock].name.view())) continue;
     const LockRecord& record = slab[lock];
+    const HoldSlot oldest = record.first_hold;
+    if (only_closed && (oldest == kNoRecord || !tables_.locks.hold(oldest).is_closed())) continue;
     // Callers take a listed lock for busy, which one with only absent waiters is not.
-    if (record.first_hold == kNoRecord && tables_.locks.NextToTake(lock) == kNoRecord) continue;
-    locks->push_back(record.first_hold == kNoRecord
+    if (oldest == kNoRecord && tables_.locks.NextToTake(lock) == kNoRecord) continue;
+    locks->push_back(oldest == kNoRecord
                          ? FreeLockView(tables_, record.name.view(), record.waiter_count)
-                         : LockViewOf(tables_, tables_.locks.hold(record.first_hold)));
+                         : LockViewOf(tables_, tables_.locks.hold(oldest)));
     locks->back().is_delayed = locks->back().held && IsDelayed(tables_, lock, scan_budget);
     ++count;
   }
@@ -359,11 +367,14 @@ uint64_t LockDatabase::ListHolds(absl::string_view prefix, bool is_whole_name, u
                                  const Rights& rights, size_t* scan_budget) const {
   // The cursor walks the slab and not a lock's chain, so it stays valid when holds end.
   const Slab<HoldRecord>& slab = tables_.locks.hold_slab();
-  for (size_t count = 0; cursor < slab.end_index() && count < count_max; ++cursor) {
-    if (*scan_budget == 0) break;
+  const FolderKey folder(rights.Allow(Verb::kRead, prefix) ? prefix : "");
+  size_t count = 0;
+  while (cursor < slab.end_index() && count<count_max&& * scan_budget> 0) {
     --*scan_budget;
     const HoldSlot hold(static_cast<uint32_t>(cursor));
-    if (!slab.IsLive(hold)) continue;
+    const uint64_t next = tables_.locks.hold_folders().Skip(cursor, folder);
+    cursor = std::max(next, cursor + 1);
+    if (next != hold.index() || !slab.IsLive(hold)) continue;
     const absl::string_view name = tables_.locks[slab[hold].lock].name.view();
     const bool matches = is_whole_name ? name == prefix : absl::StartsWith(name, prefix);
     if (!matches || !rights.Allow(Verb::kRead, name)) continue;

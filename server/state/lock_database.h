@@ -96,9 +96,11 @@ class LockDatabase {
   // empty and not the last. With `rights`, what they do not allow to read is passed over like any
   // name with another prefix: not even the cursor tells of it. With `scan_budget`, the call
   // examines at most that many records, and subtracts the number that it examined.
+  // If the caller may read the whole prefix, an index passes over the names in other folders.
+  // `only_closed` lists only the locks whose oldest hold is closed.
   uint64_t ListLocks(absl::string_view prefix, uint64_t cursor, size_t count_max,
                      std::vector<LockView>* locks, const Rights* rights = nullptr,
-                     size_t* scan_budget = nullptr) const;
+                     size_t* scan_budget = nullptr, bool only_closed = false) const;
   // Like ListLocks, but returns one view for each hold. The holds of a lock are
   // neither adjacent nor ordered. If `is_whole_name`, `prefix` is the name of one lock.
   uint64_t ListHolds(absl::string_view prefix, bool is_whole_name, uint64_t cursor,

@@ -334,6 +334,11 @@ class LowLevelTest(unittest.TestCase):
             cluster.leader()
         return cluster
 
+    def test_jobs_are_listed_by_an_old_leader(self):
+        cluster = self.start(6)
+        cluster.ask("once", "report", "--period=1", "--keep=72h", "--", "true")
+        self.assertEqual([job["lock_id"] for job in json.loads(cluster.ask("jobs", "--json"))], ["report"])
+
     def test_a_node_beside_limited_ones_stays_out_and_names_the_flag(self):
         cluster = self.start(5)
         node = (cluster.leader() + 1) % 3

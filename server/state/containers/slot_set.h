@@ -40,8 +40,16 @@ class SlotSet {
     }
     return end;
   }
+  // Like FolderIndex::Skip: returns `from` if it is in the set, and otherwise a higher index before
+  // which none is.
+  [[nodiscard]] uint64_t Skip(uint64_t from) const {
+    return from < end_index() ? Next(from, from + kSkippedMax) : Slot<T>::kNoIndex;
+  }
 
  private:
+  // Passing over so many takes about as long as examining one record.
+  static constexpr uint64_t kSkippedMax = 4'096;
+
   static size_t WordOf(Slot<T> slot) { return slot.index() / 64; }
   static uint64_t BitOf(Slot<T> slot) { return uint64_t{1} << (slot.index() % 64); }
 

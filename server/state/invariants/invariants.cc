@@ -63,6 +63,22 @@ std::string NameIndexAgrees(const LockDatabase& db) {
   return wrong;
 }
 
+std::string ListIndexesAgree(const LockDatabase& db) {
+  const LockTable& locks = db.locks();
+  const auto is_found = [](const FolderIndex& index, uint32_t slot, const LockRecord& lock) {
+    const FolderKey key(lock.name.view());
+    return index.KeyOf(slot) == key && index.Skip(slot, key) == slot;
+  };
+  const std::string wrong = ForEachLock(db, [&](LockSlot id, const LockRecord& lock) {
+    return is_found(locks.lock_folders(), id.index(), lock) ? "" : NameOf(lock) + " is not listed";
+  });
+  return !wrong.empty() ? wrong : ForEachHold(db, [&](HoldSlot id, const HoldRecord& hold) {
+    const bool is_listed = is_found(locks.hold_folders(), id.index(), locks[hold.lock]) &&
+                           (!hold.is_closed() || locks.ever_closed().Has(hold.lock));
+    return is_listed ? "" : NameOf(db, hold) + " has a hold that is not listed";
+  });
+}
+
 // How many records a chain of this lock has; nothing when it is broken.
 template <typename T>
 std::optional<uint32_t> ChainLength(const Slab<T>& records, LockSlot lock, Slot<T> first) {
@@ -549,6 +565,7 @@ constexpr std::array kInvariants = {
     Invariant{"NameIndexAgrees", NameIndexAgrees},
     Invariant{"HoldsLinked", HoldsLinked},
     Invariant{"HoldsInOrder", HoldsInOrder},
+    Invariant{"ListIndexesAgree", ListIndexesAgree},
     Invariant{"QueueLinked", QueueLinked},
     Invariant{"WaiterInOneQueue", WaiterInOneQueue},
     Invariant{"QueueInOrder", QueueInOrder},

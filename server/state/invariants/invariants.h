@@ -9,6 +9,7 @@
 //   NameIndexAgrees        every lock is found by its name, and no other name is
 //   HoldsLinked            holds are chains that agree both ways, and each stands in one
 //   HoldsInOrder           a lock's oldest hold comes first: their first tokens ascend
+//   ListIndexesAgree       the indexes for lists lead to every lock and hold
 //   QueueLinked            queues are chains that agree both ways, as long as they say
 //   WaiterInOneQueue       each waiter stands in exactly one queue
 //   QueueInOrder           first come, first served: positions ascend along a queue

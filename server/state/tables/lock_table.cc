@@ -89,6 +89,7 @@ LockSlot LockTable::Create(const HashedName& name) {
   const LockSlot lock = locks_.Allocate();
   locks_[lock].name.Set(name.name);
   names_.Insert(name, lock);
+  lock_folders_.Add(lock.index(), FolderKey(name.name));
   return lock;
 }
 
@@ -105,6 +106,8 @@ void LockTable::Erase(LockSlot lock) {
   const absl::string_view name = record.name.view();
   names_.Erase(found_.lock == lock ? HashedName{name, found_.hash} : Hash(name), lock);
   found_.lock = kNoRecord;
+  lock_folders_.Remove(lock.index());
+  if (ever_closed_.Has(lock)) ever_closed_.Remove(lock);
   if (record.modes != kNoRecord) modes_.Free(record.modes);
   locks_.Free(lock);
 }
@@ -282,6 +285,7 @@ HoldSlot LockTable::AddHold(LockSlot lock, const HoldRecord& hold) {
   if (hold.spec.more) {
     value_bytes_ += hold.spec.more->value.size();
     part_count_ += hold.is_part() ? 1 : 0;
+    if (hold.is_closed()) ever_closed_.Add(lock);
   }
   if (const uint64_t bulk = BulkOf(lock, hold.spec); bulk > 0) {
     bulk_ += bulk;
@@ -291,6 +295,7 @@ HoldSlot LockTable::AddHold(LockSlot lock, const HoldRecord& hold) {
   const HoldSlot id = holds_.Allocate(hold);
   if (!young_holds_.Has(id)) young_holds_.Add(id);
   holds_[id].lock = lock;
+  hold_folders_.Add(id.index(), lock_folders_.KeyOf(lock.index()));
   if (record.modes != kNoRecord) {
     holds_by_token_.Insert({hold.token.value(), lock}, id);
     HoldSlot& first = modes_[record.modes].first_granted;
@@ -326,6 +331,7 @@ void LockTable::RemoveHold(HoldSlot hold) {
   }
   bulk_ -= BulkOf(gone);
   RemoveFromChain(holds_, &record.first_hold, hold);
+  hold_folders_.Remove(hold.index());
   holds_.Free(hold);
 }
 
@@ -341,6 +347,7 @@ void LockTable::ChangeHold(HoldSlot hold, HoldExtras extras) {
     if (record.is_closed()) --modes_[modes].closed_holds;
     if (extras.state == HoldState::kClosed) ++modes_[modes].closed_holds;
   }
+  if (extras.state == HoldState::kClosed) ever_closed_.Add(record.lock);
   value_bytes_ -= record.spec.more->value.size();
   record.spec.more.Set(std::move(extras));
   value_bytes_ += record.spec.more->value.size();

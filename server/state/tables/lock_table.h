@@ -32,6 +32,7 @@
 #include "absl/strings/string_view.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/time.h"
+#include "server/state/containers/folder_index.h"
 #include "server/state/containers/index_map.h"
 #include "server/state/containers/ordered_chains.h"
 #include "server/state/containers/slab.h"
@@ -126,8 +127,8 @@ struct LockRecord {
   LockName name;
 };
 
-// What a held lock weighs: this, up to 21 bytes of the name index and up to 24 of its session's
-// acquires, for a name of up to 42 bytes. The design allows 250.
+// What a held lock weighs: this, up to 21 bytes of the name index, 14 of the folder indexes and 24
+// of its session's acquires, for a name of up to 42 bytes. The design allows 250.
 static_assert(sizeof(LockRecord) + sizeof(HoldRecord) <= 152);
 
 struct ModeCounts {
@@ -212,8 +213,12 @@ class LockTable {
   [[nodiscard]] const HoldRecord& hold(HoldSlot hold) const { return holds_[hold]; }
   [[nodiscard]] const WaiterRecord& waiter(WaiterSlot waiter) const { return waiters_[waiter]; }
   [[nodiscard]] const Slab<LockRecord>& slab() const { return locks_; }
-  // The locks that have waiters. This index is in neither the digest nor a snapshot.
+  // These four indexes are in neither the digest nor a snapshot. The first has the locks with
+  // waiters, and the second the locks of which a hold is or was closed.
   [[nodiscard]] const SlotSet<LockRecord>& contended() const { return contended_; }
+  [[nodiscard]] const SlotSet<LockRecord>& ever_closed() const { return ever_closed_; }
+  [[nodiscard]] const FolderIndex& lock_folders() const { return lock_folders_; }
+  [[nodiscard]] const FolderIndex& hold_folders() const { return hold_folders_; }
 
   // Whether a new request can take the name at once: it is compatible with all holds, and nobody
   // whom it would pass waits.
@@ -363,6 +368,9 @@ class LockTable {
   OrderedChains<WaiterRecord, &WaiterRecord::previous_alike, &WaiterRecord::next_alike>
       mode_queues_;
   SlotSet<LockRecord> contended_;
+  SlotSet<LockRecord> ever_closed_;
+  FolderIndex lock_folders_;
+  FolderIndex hold_folders_;
   // What Find found last. A release finds its lock and erases it, with one hash.
   mutable struct {
     LockSlot lock = kNoRecord;

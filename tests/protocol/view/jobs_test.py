@@ -166,6 +166,16 @@ class JobsTest(unittest.TestCase):
         self.assertEqual(len(listed(cluster, who="shop")[1]), 200)
         self.assertEqual(cluster.metric(0, "quota_refusals_total"), 0)
 
+    def test_the_number_of_requests_does_not_grow_with_other_locks(self):
+        cluster = SecureCluster(self, 1, *FLAGS)
+        client = cluster.client("admin")
+        for group in range(300):
+            self.addCleanup(client.lock([f"orders/{group}-{number}" for number in range(128)]).release)
+        client.lock("report/done/1", at_least=3600).release()
+        cluster.set_policy('[[rule]]\nwho = ["shop"]\nmay = ["read"]\nnames = [""]\n[[quota]]\nwho = ["shop"]\nrequests_per_s = 5\n')
+        self.assertEqual(listed(cluster, who="shop")[1]["report"], "done")
+        self.assertEqual(cluster.metric(0, "quota_refusals_total"), 0)
+
     def test_a_crash_with_more_locks_than_the_cluster_remembers_loses_no_other_job(self):
         cluster = Cluster(self, 1, *FLAGS[1:])
         cluster.ask("once", "report", "--period=1", "--keep=72h", "--", "true")

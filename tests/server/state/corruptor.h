@@ -52,6 +52,8 @@ struct LockDatabaseCorruptor {
   void EraseName(absl::string_view name) {
     db.tables_.locks.names_.Erase(db.tables_.locks.Hash(name), lock_id(name));
   }
+  FolderIndex& lock_folders() { return db.tables_.locks.lock_folders_; }
+  FolderIndex& hold_folders() { return db.tables_.locks.hold_folders_; }
   uint64_t& kept_count() { return db.tables_.sessions.kept_count_; }
   uint64_t& outcome_count() { return db.tables_.sessions.outcome_count_; }
 

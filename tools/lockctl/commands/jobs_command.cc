@@ -144,7 +144,7 @@ CLI::App& JobsCommand::AddTo(CLI::App& lockctl, Arguments* arguments) {
 int JobsCommand::Run(const Arguments& arguments) const {
   MarkerReader reader(name);
   const auto status = Await<absl::Status>(arguments, [&](Client& client, auto done) {
-    ReadLockPages(client, reader.prefix(), &reader, arguments.read, std::move(done));
+    ReadMarkerPages(client, reader.prefix(), &reader, arguments.read, std::move(done));
   });
   if (!status.ok()) return Report(arguments, status);
   const JobList list{reader.Sorted(), absl::ToUnixMillis(absl::Now()), within.count()};

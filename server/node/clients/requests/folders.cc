@@ -1,5 +1,6 @@
 #include "server/node/clients/requests/folders.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <iterator>
 #include <string>
@@ -76,10 +77,18 @@ class FolderScan {
 };
 
 uint64_t FolderScan::ScanLocks(uint64_t cursor) {
-  const auto visit = [this](state::LockSlot slot, const state::LockRecord& lock) {
-    Add({.lock = slot, .locks = 1, .waiters = lock.waiter_count});
-  };
-  return Walk(database_.locks().slab(), &cursor, visit) ? 0 : cursor;
+  const state::LockTable& locks = database_.locks();
+  // The cursor must not reveal where hidden names are.
+  const state::FolderKey folder(rights_.Allow(Verb::kRead, query_.prefix()) ? query_.prefix() : "");
+  for (; cursor < locks.slab().end_index(); ++work_) {
+    if (work_ >= work_max_) return cursor;
+    const state::LockSlot slot(static_cast<uint32_t>(cursor));
+    const uint64_t next = locks.lock_folders().Skip(cursor, folder);
+    cursor = std::max(next, cursor + 1);
+    if (next != slot.index() || !locks.slab().IsLive(slot)) continue;
+    Add({.lock = slot, .locks = 1, .waiters = locks[slot].waiter_count});
+  }
+  return 0;
 }
 
 uint64_t FolderScan::ScanSession(uint64_t cursor) {

@@ -115,6 +115,9 @@ std::string Fault(const Reads::Query& query) {
     if (list->most_contended() && (list->each_hold() || list->cursor() != 0)) {
       return "most_contended cannot be combined with each_hold or a cursor";
     }
+    if (list->only_closed() && (list->each_hold() || list->most_contended() || list->as_folder())) {
+      return "only_closed cannot be combined with each_hold, most_contended or as_folder";
+    }
     return FolderFault(*list);
   }
   return {};
@@ -180,8 +183,6 @@ size_t FindRecentEvents(const ChangeHistory& history, const pb::GetLockRequest& 
   return read;
 }
 
-// Skipping so many locks without waiters costs about as much as examining one record.
-constexpr uint64_t kSkippedPerRecord = 4'096;
 // The work of keeping a lock, in examined records.
 constexpr size_t kWorkPerKeptLock = 2;
 
@@ -192,9 +193,8 @@ size_t ContendedSearch::Step(const state::LockTable& locks, absl::string_view pr
   const auto& contended = locks.contended();
   size_t work = 0;
   for (; work < work_max && next_slot_ < contended.end_index(); ++work) {
-    const uint64_t end = std::min(next_slot_ + kSkippedPerRecord, contended.end_index());
-    next_slot_ = contended.Next(next_slot_, end);
-    if (next_slot_ == end) continue;
+    next_slot_ = contended.Skip(next_slot_);
+    if (!contended.Has(state::LockSlot(static_cast<uint32_t>(next_slot_)))) continue;
     const state::LockRecord& lock = locks[state::LockSlot(static_cast<uint32_t>(next_slot_++))];
     if (kept_.size() == count_max && lock.waiter_count <= kept_.back().waiters) continue;
     const absl::string_view name = lock.name.view();
@@ -441,9 +441,9 @@ void Reads::AnswerListLocks(const RequestRef& request, const pb::ListLocksReques
   size_t bytes = 0;
   do {
     std::vector<state::LockView> piece;
-    cursor = context_.database->ListLocks(query.prefix(), cursor,
-                                          std::min(kPieceWithValues, count_max - count), &piece,
-                                          work_per_lock == 1 ? nullptr : &rights, &scan_budget);
+    cursor = context_.database->ListLocks(
+        query.prefix(), cursor, std::min(kPieceWithValues, count_max - count), &piece,
+        work_per_lock == 1 ? nullptr : &rights, &scan_budget, query.only_closed());
     for (const state::LockView& view : piece) {
       pb::LockRecord* const record = reply.add_locks();
       FillListedLock(view, record);

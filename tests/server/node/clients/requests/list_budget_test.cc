@@ -95,6 +95,55 @@ TEST_F(ListBudget, APageExaminesABoundedNumberOfLocks) {
   }
 }
 
+TEST_F(ListBudget, ASmallFolderBesideManyLocksTakesOnePage) {
+  AcquireLocks(100'000);
+  for (const char* const principal : {"admin", "reader"}) {
+    TestClient client = As(principal);
+    pb::ListLocksRequest request;
+    request.set_prefix("team7/");
+    for (const bool each_hold : {false, true}) {
+      request.set_each_hold(each_hold);
+      const auto page = client.Call<pb::ListLocksReply>(Opcode::kListLocks, request);
+      EXPECT_EQ(page.next_cursor(), 0U);
+      ASSERT_EQ(page.locks_size(), 1);
+      EXPECT_EQ(page.locks(0).lock_id(), "team7/a");
+    }
+    request.set_each_hold(false);
+    request.set_as_folder(true);
+    const auto page = client.Call<pb::ListLocksReply>(Opcode::kListLocks, request);
+    EXPECT_EQ(page.next_cursor(), 0U);
+    EXPECT_EQ(page.folder().locks(), 1U);
+  }
+}
+
+TEST_F(ListBudget, ClosedLocksBesideManyOthersTakeOnePage) {
+  AcquireLocks(100'000);
+  TestClient admin = As("admin");
+  TestClient::Session session = admin.Open(600'000);
+  for (const char* const name : {"report/done/1", "running"}) {
+    pb::AcquireRequest acquire = TestClient::AcquireOf(session, name, /*wait_ms=*/0);
+    acquire.set_at_least_ms(3'600'000);
+    const auto grant = admin.Call<pb::AcquireReply>(Opcode::kAcquire, acquire);
+    if (acquire.name() != "running") admin.Release(session, name, grant.grant().token());
+  }
+  pb::ListLocksRequest request;
+  request.set_only_closed(true);
+  const auto page = admin.Call<pb::ListLocksReply>(Opcode::kListLocks, request);
+  EXPECT_EQ(page.next_cursor(), 0U);
+  ASSERT_EQ(page.locks_size(), 1);
+  EXPECT_EQ(page.locks(0).lock_id(), "report/done/1");
+}
+
+TEST_F(ListBudget, TheCursorOfAPartialListDoesNotRevealHiddenFolders) {
+  AcquireLocks(10'000);
+  TestClient reader = As("reader");
+  pb::ListLocksRequest request;
+  request.set_only_closed(true);
+  const auto page = reader.Call<pb::ListLocksReply>(Opcode::kListLocks, request);
+  EXPECT_EQ(page.locks_size(), 0);
+  EXPECT_EQ(page.next_cursor(), kScannedPerPageMax);
+}
+
 TEST_F(ListBudget, FoldersAndTimelinesAreReadInBoundedSteps) {
   constexpr uint64_t kLockCount = 20'000;
   AcquireLocks(kLockCount);
