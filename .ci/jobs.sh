@@ -352,6 +352,7 @@ job_measurements() {
   tests/bench/languages/compare.py $bin --rounds=1 --waiters=500 --java-warmup=1
   unshare --net tests/bench/failover/measure.py $bin --kills=1 --case=fast
   unshare --net tests/bench/failover/survivors.py $bin --jobs=5 --failure=kill
+  unshare --net tests/bench/failover/idle_jobs.py $bin --jobs=5 --rounds=1 --seconds=1
   unshare --net tests/bench/failover/far_member.py $bin --locks=10000 --rate=1000
   unshare --net tests/bench/failover/neighbours.py $bin --seconds=1 --mbits=0
   unshare --net tests/bench/failover/relay_costs.py $bin --rounds=1 --seconds=1

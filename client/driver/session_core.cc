@@ -513,19 +513,21 @@ LocalTime SessionCore::CloseIfUnused(LocalTime now) {
 }
 
 // A timer that is due earlier than needed stays: waking up too early costs less than setting the
-// timer at every turn.
+// timer at every turn. It is postponed once, though, because the reply to a renewal is all that
+// happens in an idle session, which would otherwise wake up twice as often.
 void SessionCore::ArmTimer(LocalTime at) {
   if (at == kNeverLocal) {
     armed_for_ = kNeverLocal;
     timer_.cancel();
     return;
   }
-  if (armed_for_ <= at) return;
+  if (armed_for_ == at || (armed_for_ < at && !std::exchange(may_postpone_timer_, false))) return;
   armed_for_ = at;
   timer_.expires_at(BootClock::ToTimePoint(at));
   timer_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
     if (error) return;  // set anew, or not needed any more
     self->armed_for_ = kNeverLocal;
+    self->may_postpone_timer_ = true;
     self->fsm_.OnTime(BootClock::Read());
     self->Flush();
   });

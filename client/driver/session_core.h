@@ -216,6 +216,7 @@ class SessionCore final : public std::enable_shared_from_this<SessionCore>,
   client::SessionLinks links_;
   client::BootTimer timer_;
   LocalTime armed_for_ = kNeverLocal;
+  bool may_postpone_timer_ = false;
   std::atomic<std::chrono::milliseconds> kept_for_{kTry};
   LocalTime unused_since_ = kNeverLocal;
   bool flush_scheduled_ = false;

@@ -1,7 +1,7 @@
 // Lease: until when this client may believe in its session, by its own clock.
 //
 //   TTL deadline      send time of the newest transmission that was answered + TTL
-//   grace deadline    send time of the newest answered ping (or attach) + grace, if there is one
+//   grace deadline    send time of the newest answered ping or renewal + grace, if there is one
 //   deadline          the earlier of the two
 //
 // The server counts the same durations from a moment after the send, and longer (ServerDurationMs),
@@ -37,7 +37,7 @@ class Lease {
   // An open, attach or keep-alive that was sent at `sent_at` has been answered from apply at
   // `cluster_time`.
   void CreditRenewal(LocalTime sent_at, ClusterTime cluster_time);
-  // A ping (or an attach) that was sent at `sent_at` has been answered on the connection of the
+  // A ping or a renewal that was sent at `sent_at` has been answered on the connection of the
   // current epoch.
   void CreditPing(LocalTime sent_at);
 

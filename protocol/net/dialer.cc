@@ -32,6 +32,17 @@ error_code OpenForThisProcess(const tcp& protocol, tcp::socket& socket) {
   return error;
 }
 
+// After a connect, Asio keeps asking whether the socket is writable. Each wait for input would then
+// cause an event at once, and so an extra system call.
+error_code RegisterAgain(const tcp& protocol, tcp::socket& socket) {
+  error_code error;
+  const int fd = socket.release(error);
+  if (error) return error;
+  socket.assign(protocol, fd, error);
+  if (error) close(fd);
+  return error;
+}
+
 }  // namespace
 
 Dialer::Dialer(asio::any_io_executor executor, std::shared_ptr<Names> names, DialOptions options)
@@ -133,6 +144,10 @@ void Dialer::OnTimeout() {
 }
 
 void Dialer::OnConnected(size_t place) {
+  if (const error_code error = RegisterAgain(endpoints_[place].protocol(), tries_[place])) {
+    OnFailed(place, error);
+    return;
+  }
   if (!options_.greet) {
     Finish({}, std::move(tries_[place]));
     return;

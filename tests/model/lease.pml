@@ -114,7 +114,7 @@ proctype Client(byte id) {
   :: d_step {
        IS_IN_USE && it.stage == ANSWERED ->
        credit(it.request != PING || FAULT == CLIENT_COUNTS_PING_AS_RENEWAL, client_ttl_left, TTL);
-       credit(it.request != KEEP_ALIVE, client_grace_left, GRACE);
+       credit(true, client_grace_left, GRACE);
        reports_held = reports_held || IS_BEFORE_DEADLINE;
        printf("connection %d: the client gets the reply to %e\n", id, it.request);
        it.request = ATTACH; it.stage = IDLE; it.age = 0

@@ -59,12 +59,8 @@ void Link::OnTime(LocalTime now, const Stake& stake) {
   }
   pool_.OnTime(now);
   if (state_ == State::kSearching) return;
-  const bool renews = now >= keep_alive_at_;
-  if (renews) SendKeepAlive(now);
-  // If both are equally frequent, they share a write, and both sides wake up less often.
-  const bool pings_too =
-      renews && has_epoch() && timeouts_.grace_ping_ns >= timeouts_.keep_alive_ns;
-  if (pings_too || now >= PingAt(stake)) SendPing(now);
+  if (now >= keep_alive_at_) SendKeepAlive(now);
+  if (now >= PingAt(stake)) SendPing(now);
   if (now >= need_members_at_) AskForMembers(now);
 }
 
@@ -344,6 +340,7 @@ void Link::SendKeepAlive(LocalTime now) {
   context_.encoder->KeepAlive(context_.actions.send, request_id, context_.session_id, transmission,
                               &context_.acknowledgements);
   ScheduleKeepAlive(now);
+  if (timeouts_.grace_ping_ns > 0) pinged_at_ = now;  // Its reply also extends the grace.
   if (now >= ask_for_members_at_ && !is_silent_) AskForMembers(now);
 }
 

@@ -77,6 +77,7 @@ bool Link::OnReply(LocalTime now, const FrameView& frame, pb::AttachSessionReply
       // The lease counts from the send time, so the reply must belong to exactly this request.
       if (reply.transmission() != control.transmission) return false;
       give_ups_ = 0;
+      context_.lease.CreditPing(control.sent_at);
       context_.lease.CreditRenewal(control.sent_at, ClusterTime(reply.stamp().cluster_time_ms()));
       update->mutable_marks()->Swap(reply.mutable_marks());
       return true;

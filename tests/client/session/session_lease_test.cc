@@ -366,6 +366,41 @@ TEST(ManyClients, AWaiterWithAGracePingsAsUsual) {
   EXPECT_GE(CountPings(harness, 10'000), 16);
 }
 
+TEST(SessionGrace, FrequentKeepAlivesTakeThePlaceOfPings) {
+  SessionConfig config = SessionHarness::Config();
+  config.ttl_ms = 30'000;
+  config.grace_ms = 10'000;
+  config.keep_alive_ms = 400;
+  SessionHarness harness(config);
+  harness.Open();
+  const OperationId hold = harness.AcquireAndGrant("a", 9);
+  EXPECT_EQ(CountPings(harness, 40'000), 0);
+  EXPECT_TRUE(harness.IsHeld(hold));
+  EXPECT_GE(harness.fsm().lease().deadline(), harness.now() + 9'500 * kNanosPerMilli);
+  EXPECT_LE(harness.fsm().lease().deadline(), harness.now() + 10'000 * kNanosPerMilli);
+}
+
+TEST(SessionGrace, PingsExtendItWhileKeepAlivesWaitForTheirCommit) {
+  SessionConfig config = SessionHarness::Config();
+  config.ttl_ms = 30'000;
+  config.grace_ms = 2'000;
+  config.keep_alive_ms = 200;
+  SessionHarness harness(config);
+  harness.Open();
+  harness.AcquireAndGrant("a", 9);
+  for (int step = 0; step < 100; ++step) {
+    harness.Advance(50);
+    while (!harness.NothingSent()) {
+      if (harness.IsNext<pb::PingRequest>()) {
+        harness.PingReply(harness.Take<pb::PingRequest>());
+      } else {
+        harness.Take<pb::KeepAliveRequest>();
+      }
+    }
+    ASSERT_EQ(harness.state(), SessionState::kHealthy) << "step " << step;
+  }
+}
+
 TEST(ManyClients, AWaiterLeavesASilentLeaderBeforeJeopardy) {
   for (int64_t silent_at_ms = 1'000; silent_at_ms < 8'000; silent_at_ms += 500) {
     SessionHarness harness;

@@ -312,6 +312,10 @@ void Child::WaitWhileGuardIsStopped() const {
   }
 }
 
+void Child::SetDeadline(BootClock::time_point deadline) {
+  if (deadline < deadline_->exchange(deadline) && guard_ != 0) kill(guard_, SIGCHLD);
+}
+
 void Child::ReadReports() {
   GuardReport report{};
   while (read(reports_, &report, sizeof(report)) == sizeof(report)) {

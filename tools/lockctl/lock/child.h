@@ -60,7 +60,7 @@ class Child {
   }
 
   // Replaces the time at which the guard kills the job.
-  void SetDeadline(BootClock::time_point deadline) { *deadline_ = deadline; }
+  void SetDeadline(BootClock::time_point deadline);
   void ReadReports();
   // Call after ReapAll or ReadReports. Returns true if the guard has killed the job.
   [[nodiscard]] bool is_overdue() const { return is_overdue_; }

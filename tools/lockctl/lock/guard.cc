@@ -6,11 +6,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
-#include <chrono>
 #include <new>
 
-#include "absl/time/time.h"
 #include "protocol/base/exit_status.h"
 #include "protocol/base/local_clock.h"
 #include "protocol/base/system.h"
@@ -40,25 +39,29 @@ bool SendReport(int pipe, GuardReport::Kind kind, int value) {
   _exit(error == ENOENT ? kExitNotFound : kExitNotRunnable);
 }
 
-// Returns how long the guard may sleep. Nothing wakes it when a deadline is set after a freeze, and
-// its timeout does not count the time for which the machine sleeps.
-timespec TimeoutFor(BootClock::time_point deadline) {
-  const std::chrono::milliseconds longest(deadline == BootClock::time_point::max() ? 100 : 1'000);
-  const auto left = std::min<BootClock::duration>(deadline - BootClock::now(), longest);
-  return absl::ToTimespec(absl::Nanoseconds(TimerNs(left.count())));
+// The guard keeps only these descriptors.
+constexpr int kPipe = 0;
+constexpr int kSignalQueue = 1;
+constexpr int kBootTimer = 2;  // Unlike a timeout, it counts the time for which the machine sleeps.
+
+// Returns a signal, or -1 if there is none. It may return before the deadline.
+int AwaitSignal(const sigset_t& signals, BootClock::time_point deadline, siginfo_t* info) {
+  const bool is_set = sys::SetBootTimer(kBootTimer, TimerNs((deadline - BootClock::now()).count()));
+  std::array<pollfd, 2> awaited{{{kSignalQueue, POLLIN, 0}, {kBootTimer, POLLIN, 0}}};
+  if (is_set) poll(awaited.data(), awaited.size(), -1);
+  const timespec no_wait{};
+  return sigtimedwait(&signals, info, &no_wait);
 }
 
 class Guard {
  public:
-  Guard(pid_t lockctl, int pipe, pid_t command)
-      : lockctl_(lockctl), pipe_(pipe), command_(command) {}
+  Guard(pid_t lockctl, pid_t command) : lockctl_(lockctl), command_(command) {}
 
   // Returns false if lockctl has died. In either case, the job has ended.
   bool Run(const sigset_t& signals, const GuardDeadline& deadline) {
     for (;;) {
       siginfo_t info{};
-      const timespec timeout = TimeoutFor(deadline);
-      const int signal = sigtimedwait(&signals, &info, &timeout);
+      const int signal = AwaitSignal(signals, deadline, &info);
       if (getppid() != lockctl_) break;
       if (signal > 0 && signal != SIGCHLD) sigqueue(lockctl_, signal, {.sival_int = info.si_pid});
       if (signal == SIGCHLD && !Reap()) return getppid() == lockctl_;
@@ -90,7 +93,7 @@ class Guard {
   }
 
   void Notify(GuardReport::Kind kind, int value) const {
-    if (SendReport(pipe_, kind, value)) kill(lockctl_, SIGCHLD);
+    if (SendReport(kPipe, kind, value)) kill(lockctl_, SIGCHLD);
   }
 
   void KillJob() {
@@ -107,7 +110,6 @@ class Guard {
   }
 
   const pid_t lockctl_;
-  const int pipe_;
   const pid_t command_;
   bool has_ended_ = false;
 };
@@ -134,7 +136,9 @@ void BecomeGuard(pid_t lockctl, int pipe, const GuardedCommand& command,
   sys::SignalAtParentDeath(SIGCONT);  // This signal also wakes a stopped guard.
   if (getppid() != lockctl) _exit(0);
   const pid_t guard = getpid();
-  const pid_t pid = fork();
+  const int signal_queue = sys::OpenSignalQueue(all);
+  const int boot_timer = sys::OpenBootTimer();
+  const pid_t pid = signal_queue < 0 || boot_timer < 0 ? -1 : fork();
   if (pid == 0) BecomeCommand(guard, pipe, command);
   if (pid < 0) {
     SendReport(pipe, GuardReport::Kind::kForkFailed, errno);
@@ -143,9 +147,11 @@ void BecomeGuard(pid_t lockctl, int pipe, const GuardedCommand& command,
   // The guard closes all inherited descriptors except its own pipe. A copy of lockctl's connection
   // would hide lockctl's death from the cluster. A copy of stdout would keep a reader from seeing
   // the end of the command's output.
-  dup2(pipe, STDIN_FILENO);
-  sys::CloseDescriptorsFrom(STDIN_FILENO + 1);
-  if (Guard(lockctl, STDIN_FILENO, pid).Run(all, *command.deadline)) _exit(0);
+  dup2(pipe, kPipe);
+  dup2(signal_queue, kSignalQueue);
+  dup2(boot_timer, kBootTimer);
+  sys::CloseDescriptorsFrom(kBootTimer + 1);
+  if (Guard(lockctl, pid).Run(all, *command.deadline)) _exit(0);
   ReportDeathAndExit(report);
 }
 

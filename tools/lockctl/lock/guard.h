@@ -35,7 +35,7 @@ inline constexpr char kGuardName[] = "lock-guard";
 // Tells the cluster that lockctl and its job are dead. May be empty.
 using DeathReport = std::function<void()>;
 
-// When the guard kills the job. The maximum means never.
+// When the guard kills the job. The maximum means never. SIGCHLD makes the guard read it again.
 using GuardDeadline = std::atomic<BootClock::time_point>;
 static_assert(GuardDeadline::is_always_lock_free);
 

@@ -150,7 +150,7 @@ int LockRun::Run() {
     for (const std::string& notice : StartNotices(lock_)) PrintMessage(notice);
   }
   Acquire();
-  context_.run();
+  while (context_.run_one() > 0) supervisor_.OnAwake();
   return exit_status_;
 }
 

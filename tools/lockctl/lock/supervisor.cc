@@ -96,6 +96,7 @@ void Supervisor::Forward(int signal) {
 // A renewal of the session can only postpone the stop times, so this function does not have to run
 // after each one. The alarm rings at the old time, and is then set again.
 void Supervisor::EnforceDeadlines() {
+  may_check_at_ = BootClock::time_point::max();
   if (!child_.has_value()) return;
   const BootClock::time_point now = BootClock::now();
   if (loss_ == Loss::kNone) TrackPauses(now);
@@ -136,8 +137,9 @@ void Supervisor::EnforceDeadlines() {
   const BootClock::time_point next_check = now + OutageWindow(lock_.session) / 10;
   const BootClock::time_point next_step =
       loss_ != Loss::kNone ? times.kill : std::min(times.term, times.kill);
-  if (loss_ == Loss::kNone && next_check < next_step) return alarm_.SetRoughly(next_check);
-  alarm_.Set(next_step);
+  if (loss_ != Loss::kNone || next_check >= next_step) return alarm_.Set(next_step);
+  alarm_.SetRoughly(next_check);
+  may_check_at_ = now + (next_check - now) / 3;
 }
 
 void Supervisor::TrackPauses(BootClock::time_point now) {

@@ -69,6 +69,10 @@ class Supervisor {
   [[nodiscard]] bool is_frozen() const { return freeze_.has_value(); }
   // Must be called after each SIGCHLD, even if no command is running.
   void OnChildChanged();
+  // Call this after each handler of the loop. A check that is almost due saves its own wake-up.
+  void OnAwake() {
+    if (BootClock::now() >= may_check_at_) EnforceDeadlines();
+  }
 
  private:
   // Sends the signals that are due, and sets the alarm for the next one.
@@ -115,6 +119,7 @@ class Supervisor {
   bool was_told_to_end_ = false;
   bool had_terminal_ = false;
   BootClock::time_point last_check_;
+  BootClock::time_point may_check_at_ = BootClock::time_point::max();
   // The latest long gap between two checks, if the cluster has not replied since.
   struct Pause {
     BootClock::time_point end;

@@ -81,8 +81,10 @@ TEST(SessionRenewals, ALimitedIntervalShrinksWithTheDistanceAndCoversTheGrace) {
     harness.Advance(250 - round_trip_ms);
     EXPECT_EQ(harness.NothingSent(), round_trip_ms == 0);
     if (round_trip_ms == 0) harness.Advance(250);
-    harness.Take<pb::KeepAliveRequest>();
-    harness.Take<pb::PingRequest>();
+    const LocalTime sent_at = harness.now();
+    harness.KeepAliveReply(harness.Take<pb::KeepAliveRequest>());
+    EXPECT_TRUE(harness.NothingSent());
+    EXPECT_EQ(harness.fsm().lease().deadline(), AddMs(sent_at, config.grace_ms));
   }
 }
 
