@@ -51,9 +51,13 @@ class MutexScope {
       for (auto [entry, last] = holds_.equal_range(claim.name); entry != last;) {
         const std::shared_ptr<HoldState> hold = entry->second.lock();
         entry = hold == nullptr ? holds_.erase(entry) : std::next(entry);
-        if (hold == nullptr || hold.get() == ignored || hold->thread != thread) continue;
-        if (hold->IsHeld(BootClock::Read()) && !AreCompatible(hold->ModeOf(claim.name), mode))
-          return &claim;
+        if (hold == nullptr || hold.get() == ignored) continue;
+        const LockMode held = hold->ModeOf(claim.name);
+        const bool is_allowed = AreCompatible(held, mode);
+        if (is_allowed ? held != mode : hold->thread != thread) continue;
+        if (!hold->IsHeld(BootClock::Read())) continue;
+        if (!is_allowed) return &claim;
+        break;  // All other holds allow this one, and so a second one in its mode.
       }
     }
     return nullptr;
