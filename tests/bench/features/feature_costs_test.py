@@ -72,6 +72,8 @@ def allowance(interface: Interface, feature: str) -> Budget:
     if interface.name == "lockctl" and feature != "observe":
         # Each operation is a new process, which asks all endpoints for their cluster, and after a second for the members.
         return Budget(int(waits), 0, NODES)
+    if interface.name == "cpp" and feature.startswith(("watch", "view")) and feature != "view-change":
+        return Budget(0, 0, 1)  # Watches share a connection, which closes with the last of them.
     if interface.name == "javascript" and waits:
         return Budget(0, 1)  # After a wait, an HTTP caller renews its lease before it works.
     if interface.name == "javascript" and feature == "once":
