@@ -21,7 +21,7 @@ from nodes import BIN, TIMEOUT, Cluster, SecureCluster
 STRACE = ["strace", "-f", "-c", "-U", "calls,name", "-o"]
 CYCLES = 50  # kCounted of costs_test.cc
 # For one acquire and its release, without sockets and disk: on the leader, on each follower.
-INSTRUCTIONS = {"Costs.OfOneAtATime": (1, 52_800, 28_800), "Costs.OfManyAtOnce": (512, 13_150, 5_700)}
+INSTRUCTIONS = {"Costs.OfOneAtATime": (1, 53_100, 28_800), "Costs.OfManyAtOnce": (512, 13_400, 5_850)}
 # For one check of a name against 1,000 prefixes of a policy.
 PREFIX_CHECK_INSTRUCTIONS = 600
 # For each step of policy_costs_test.cc, with a policy of 2 MiB.

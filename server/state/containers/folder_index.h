@@ -18,6 +18,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/string_view.h"
@@ -39,17 +40,33 @@ class FolderKey {
   friend class FolderIndex;
   static constexpr size_t kDepthMax = 3;
   static constexpr size_t kFingerprintBits = 10;
+  static constexpr size_t kBuckets = 256;  // of the fingerprints of one depth
 
-  uint32_t bits_ = 0;  // The first folder has the lowest bits. No fingerprint is 0.
+  [[nodiscard]] size_t BucketAt(size_t depth) const {
+    return (bits_ >> (depth * kFingerprintBits)) % kBuckets;
+  }
+
+  uint32_t bits_ = 0;  // The first folder has the lowest bits. No fingerprint is in bucket 0.
 };
 
 class FolderIndex {
  public:
   // `slot` is the index of a slot that has no key.
-  void Add(uint32_t slot, FolderKey key);
-  void Remove(uint32_t slot);
-  // Returns an empty key if the slot has none.
-  [[nodiscard]] FolderKey KeyOf(uint32_t slot) const;
+  void Add(uint32_t slot, FolderKey key) {
+    if (slot / kChunkSlots >= chunks_.size()) [[unlikely]]
+      GrowTo(slot);
+    Chunk& chunk = *chunks_[slot / kChunkSlots];
+    chunk.keys[slot % kChunkSlots] = key;
+    chunk.Count(key, 1);
+  }
+  // The slot of these two must have a key.
+  void Remove(uint32_t slot) {
+    Chunk& chunk = *chunks_[slot / kChunkSlots];
+    chunk.Count(std::exchange(chunk.keys[slot % kChunkSlots], {}), -1);
+  }
+  [[nodiscard]] FolderKey KeyOf(uint32_t slot) const {
+    return chunks_[slot / kChunkSlots]->keys[slot % kChunkSlots];
+  }
 
   // Returns `from` if its name may start with `prefix`. Otherwise returns a higher slot, and no name
   // before that one does. The result can exceed all slots. A call takes a few hundred instructions.
@@ -57,14 +74,23 @@ class FolderIndex {
 
  private:
   static constexpr size_t kChunkSlots = 1'024;
-  static constexpr size_t kBuckets = 256;  // of the fingerprints of one depth
   static constexpr size_t kSkippedMax = 64;
 
-  using Chunk = std::array<FolderKey, kChunkSlots>;
-  using Counts = std::vector<uint16_t>;  // by chunk
+  struct Chunk {
+    void Count(FolderKey key, int change) {
+      for (size_t depth = 0; depth < FolderKey::kDepthMax; ++depth) {
+        int16_t& count = counts[depth][key.BucketAt(depth)];
+        count = static_cast<int16_t>(count + change);
+      }
+    }
+
+    std::array<FolderKey, kChunkSlots> keys;
+    std::array<std::array<int16_t, FolderKey::kBuckets>, FolderKey::kDepthMax> counts;
+  };
+
+  void GrowTo(uint32_t slot);
 
   std::vector<std::unique_ptr<Chunk>> chunks_;
-  std::vector<std::array<Counts, kBuckets>> counts_;  // by depth
 };
 
 }  // namespace lockd::state

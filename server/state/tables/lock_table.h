@@ -127,7 +127,7 @@ struct LockRecord {
   LockName name;
 };
 
-// What a held lock weighs: this, up to 21 bytes of the name index, 14 of the folder indexes and 24
+// What a held lock weighs: this, up to 21 bytes of the name index, 11 of the folder indexes and 24
 // of its session's acquires, for a name of up to 42 bytes. The design allows 250.
 static_assert(sizeof(LockRecord) + sizeof(HoldRecord) <= 152);
 

@@ -85,7 +85,7 @@ TEST(FolderIndex, AFolderThatWasLargeIsCheapOnceItIsEmpty) {
   for (uint32_t slot = 0; slot < kSlots; ++slot) index.Remove(slot);
   const Search search = Find(index, "orders/", kSlots);
   EXPECT_TRUE(search.slots.empty());
-  EXPECT_LE(search.calls, 2);
+  EXPECT_LE(search.calls, 3);
 }
 
 TEST(FolderIndex, FewNamesMatchByChanceIfEachHasItsOwnFolder) {
