@@ -18,8 +18,9 @@ const FILE_BYTES_MAX = 1 << 20;
 const RELOAD_MS = 1000;
 const REFUSAL_MS = 10_000; // how long a node gets the previous credentials after it has refused the new ones
 // A node or proxy must not be the first to close an idle connection. The number of connections has no limit, because
-// each waiter needs one, and a renewal must not queue behind them.
-const KEEP_ALIVE = {keepAlive: true, timeout: 5000};
+// each waiter needs one, and a renewal must not queue behind them. Locks that were acquired together are renewed together,
+// so each round would need new handshakes if the agent kept only its usual 256.
+const KEEP_ALIVE = {keepAlive: true, timeout: 5000, maxFreeSockets: Infinity};
 const TRUST_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex"); // what `openssl x509 -addtrust serverAuth` appends
 const SERVER_USAGES = ["1.3.6.1.5.5.7.3.1", "2.5.29.37.0"]; // serverAuth and anyExtendedKeyUsage
 // ASCII text in UTF-8, UTF-16LE or UTF-16BE. In any other file, dropping bytes could leave a different token.

@@ -1019,7 +1019,7 @@ function toRequest(names, options) {
 var FILE_BYTES_MAX = 1 << 20;
 var RELOAD_MS = 1e3;
 var REFUSAL_MS = 1e4;
-var KEEP_ALIVE = { keepAlive: true, timeout: 5e3 };
+var KEEP_ALIVE = { keepAlive: true, timeout: 5e3, maxFreeSockets: Infinity };
 var TRUST_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex");
 var SERVER_USAGES = ["1.3.6.1.5.5.7.3.1", "2.5.29.37.0"];
 var ASCII_TEXT = /^((\xef\xbb\xbf)?[\t-\r -~]*|(\xff\xfe)?([\t-\r -~]\0)*|(\xfe\xff)?(\0[\t-\r -~])*)$/;

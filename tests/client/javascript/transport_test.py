@@ -89,6 +89,20 @@ class Transport(unittest.TestCase):
             for (let count = 0; count < 10; count++) await create().withLock(name, () => {});
             assert(sockets.length < 5, `${sockets.length} connections`); // A pause of the machine can add one.""")
 
+    def test_a_second_burst_of_requests_needs_no_new_connections(self) -> None:
+        self.run_program("""
+            const count = 300, replies = [];
+            const client = create({endpoints: await serve((request, response) => {
+              if (replies.push(response) === count) for (const each of replies.splice(0)) each.end('{"holders": []}');
+            })});
+            const timer = setTimeout; // Without timeouts, a slow machine causes no further attempts.
+            (await import("node:timers")).default.setTimeout = (callback) => timer(callback, 60_000);
+            for (let burst = 0; burst < 2; burst++) {
+              await Promise.all(Array.from({length: count}, () => client.leader(name)));
+              await setImmediate();
+            }
+            assert.equal(sockets.length, count);""")
+
     def test_an_idle_holder_wakes_only_to_renew(self) -> None:
         self.run_program("""
             import {createHook} from "node:async_hooks";
