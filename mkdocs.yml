@@ -76,10 +76,6 @@ nav:
       - reference/metrics.md
       - reference/limits.md
       - reference/capacity.md
-      - reference/jobs.md
-      - reference/clients.md
-      - reference/operations.md
-      - reference/cpp-api.md
       - C++ classes and headers: cpp-reference/files.html
       - reference/protocol.md
       - reference/figures.md
@@ -88,6 +84,7 @@ nav:
       - Contributing: CONTRIBUTING.md
       - internals/architecture.md
       - internals/words.md
+      - internals/once.md
       - internals/raft.md
       - internals/storage.md
       - internals/state.md

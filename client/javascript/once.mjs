@@ -1,4 +1,4 @@
-// Runs a job once for each period. docs/reference/jobs.md describes the protocol, which all clients share.
+// Runs a job once for each period. docs/internals/once.md describes the protocol, which all clients share.
 import {setTimeout as sleep} from "node:timers/promises";
 import {failure, finish, stopwatch} from "./core/index.mjs";
 import {HOLD_OPTIONS, check, checkOptions} from "./request.mjs";

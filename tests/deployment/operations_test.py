@@ -56,7 +56,7 @@ def query(expression):
 
 class Operator(HostsTest):
     def setUp(self):
-        self.pages = {page.stem: page for page in [*PAGES.glob("*.md"), DOCS / "reference/operations.md"]
+        self.pages = {page.stem: page for page in PAGES.glob("*.md")
                       if page.stem not in ("load-test", "several-clusters")}  # tests/docs follows those pages.
         self.not_run = {text for page in self.pages.values() for language, text in read_blocks(page)
                         if language == "sh" and not text.startswith("lockbench")}  # tests/docs runs lockbench.
@@ -291,8 +291,8 @@ class Operator(HostsTest):
         laptop = self.nodes[4]  # It joins the cluster only later.
         self.paste("deployment", "apt install ./lockd", laptop)
         stop = "kill $(jobs -p); wait"
-        laptop.run(self.block("operations", "for n in 1 2 3") +
-                   f"until lockctl health --endpoints 127.0.0.1:7510; do sleep 0.1; done; {stop}")
+        laptop.run(self.block("install", "for n in 1 2 3") +
+                   f"until lockctl health; do sleep 0.1; done; unset LOCKD_ENDPOINTS; {stop}")
         create, start, status = self.block("certificates", "--hosts localhost").splitlines()
         self.assertIn("leader", laptop.run(f"{create}\n{start} &\nuntil {status} | grep leader; do sleep 0.1; done; {stop}"))
 
@@ -449,7 +449,7 @@ class Operator(HostsTest):
         self.assertEqual(self.lock("jobs/scheduler")["status"], "free")
 
     def replace_the_ca(self):
-        self.desk.run(self.block("operations", "both.crt").replace("10.0.0.3", "10.0.0.3,10.0.0.4"))
+        self.desk.run(self.block("certificates", "both.crt").replace("10.0.0.3", "10.0.0.3,10.0.0.4"))
         self.install(["both.crt", "both.crl"], ["authority.crt", "authority.crl"])
         self.desk.run("cp both.crt tls/authority.crt")
         self.install(["tls2/node.crt", "tls2/node.key"], ["node.crt", "node.key"])

@@ -97,7 +97,7 @@ class Site(unittest.TestCase):
     def test_the_search_finds_a_flag_and_a_class(self):
         entries = json.loads((SITE / "search/search_index.json").read_text())["docs"]
         self.assertIn("reference/lockd.html", [entry["location"] for entry in entries if "--data-dir" in entry["text"]])
-        self.assertIn("reference/cpp-api.html#classes", [entry["location"] for entry in entries if "DistributedLock" in entry["text"]])
+        self.assertIn("cpp.html#classes", [entry["location"] for entry in entries if "DistributedLock" in entry["text"]])
 
     def test_the_cpp_reference_has_the_comments_of_the_headers(self):
         for name, comment in (("distributed__lock_8h", "A DistributedLock is one hold"),  # at the top of a file

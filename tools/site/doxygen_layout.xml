@@ -1,6 +1,6 @@
 <doxygenlayout version="1.0">
   <navindex>
-    <tab type="user" url="../reference/cpp-api.html" title="Manual"/>
+    <tab type="user" url="../cpp.html" title="Manual"/>
     <tab type="filelist" title="Headers" intro="The comment at the top of each header introduces its classes."/>
     <tab type="classlist" title="Classes"/>
     <tab type="namespacelist" title="Namespaces"/>

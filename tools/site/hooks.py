@@ -140,6 +140,6 @@ def on_page_markdown(markdown: str, page: Page, config: Any, files: Files) -> st
     text = "\n".join(line if is_code else with_site_links(line, page, files, config) for line, is_code in from_commonmark(markdown))
     if page.file.src_uri == "install.md" and config.repo_url:
         text = text.replace("*Releases* page", f"[Releases page]({config.repo_url.rstrip('/')}/releases)")
-    if page.file.src_uri == "reference/cpp-api.md":  # The search does not read Doxygen's pages.
-        text += "\n\n## Classes\n\n" + " · ".join(f"[`{name}`](../{target})" for name, target in sorted(class_pages.items()))
+    if page.file.src_uri == "cpp.md":  # The search does not read Doxygen's pages.
+        text += "\n\n## Classes\n\n" + " · ".join(f"[`{name}`]({target})" for name, target in sorted(class_pages.items()))
     return text
