@@ -1,5 +1,5 @@
 // Period has what RunOncePerPeriod and `lockctl once` share: the key of a period, its markers, and
-// its deadline. docs/reference/jobs.md describes the protocol, which all languages follow.
+// its deadline. docs/internals/once.md describes the protocol, which all languages follow.
 //
 // Threading: pure value, except that it reads the clocks.
 #ifndef LOCKD_CLIENT_API_PERIOD_H_

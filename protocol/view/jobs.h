@@ -2,7 +2,7 @@
 //
 // A marker is an exclusive name that an at-least delays: NAME/done/KEY after a success, and
 // NAME/failed/KEY after a failure. The lock NAME shows whether a later run has begun, or has died.
-// docs/reference/jobs.md describes how they are written. Times are wall-clock ms.
+// docs/internals/once.md describes how they are written. Times are wall-clock ms.
 //
 // Threading: pure value.
 #ifndef LOCKD_PROTOCOL_VIEW_JOBS_H_

@@ -32,7 +32,7 @@ constexpr const char* kLocalHosts[] = {"localhost", "127.0.0.1", "::1"};
 constexpr char kListFile[] = "authority.crl";
 constexpr char kRecordFile[] = "issued.txt";
 constexpr char kReplaceAuthority[] =
-    "; to replace the CA, follow \"Replacing the CA\" in docs/reference/operations.md";
+    "; to replace the CA, follow \"Replacing the CA\" in docs/operations/certificates.md";
 constexpr int64_t kDaySeconds = 86'400;
 
 // Client names are restricted because they are used as file names.

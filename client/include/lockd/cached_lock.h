@@ -18,7 +18,7 @@
 // write of one section from the writes of the next. Wait for every write to finish before unlock().
 //
 // While the session is in jeopardy, no section begins. Apart from that, sessions, loss and errors
-// work as lockable.h describes.
+// work as lockable.h describes. Between sections, a revoked hold passes on at once.
 //
 // Threading: any. The thread that locks must unlock or call hand_on(), or the process aborts.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_CACHED_LOCK_H_

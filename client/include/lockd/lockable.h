@@ -10,8 +10,27 @@
 // or call hand_on() first. A lost lock does not interrupt its guard, so check held(), and let the
 // resource check the token. To replace a lost hold, call unlock() and then lock().
 //
-// On failure, lock() throws std::system_error (docs/reference/cpp-api.md lists the codes). The
-// try_lock functions return false, and LastLockError() has the cause.
+// After an operator has revoked the hold, that unlock() lets the next holder start.
+//
+// Without hand_on(), an unlock() in another thread still releases the hold of a single owner, but
+// aborts the process if there are several readers. It is ignored, with a warning, if it looks like
+// a mistake: the unlocking thread has itself failed to lock the mutex since the owner's lock().
+//
+// On failure, the try_lock functions return false, and LastLockError() has the cause. lock() throws
+// std::system_error with one of these codes:
+//
+//   connection_aborted               the given session, the client or the cluster is gone
+//   host_unreachable                 the first session could not be opened
+//   invalid_argument                 the name or an option is invalid
+//   operation_canceled               Client::Close ended the wait, or an operator revoked the grant
+//                                    before it arrived
+//   permission_denied                the policy forbids the request
+//   resource_deadlock_would_occur    the thread already holds the name
+//   resource_unavailable_try_again   a limit is reached
+//
+// If the thread holds the name through another mutex of the client, lock() throws only after 10 s,
+// and a mutex that was made from a session warns instead. While another thread is in exit(), lock()
+// waits 10 s for the process to end, and then throws. A wait never continues in another cluster.
 //
 // Threading: any. Threads may share one object. The cluster serves them in order of arrival.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_LOCKABLE_H_
