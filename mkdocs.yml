@@ -26,21 +26,23 @@ markdown_extensions:
 
 nav:
   - Home: index.md
-  - Using lockd:
+  - Start:
       - Overview: overview.md # README.md
       - Installing: install.md
       - tutorial.md
+      - Comparison: comparison.md
+      - Migrating: migrating.md
+  - Concepts:
       - concepts.md
       - Modes and queues: modes-and-queues.md
       - times.md
+      - fencing.md
+      - known-limits.md
+      - glossary.md
+  - The shell:
       - lockctl: lockctl.md
       - Scheduled jobs: scheduled-jobs.md
       - recipes.md
-      - fencing.md
-      - known-limits.md
-      - Comparison: comparison.md
-      - Migrating: migrating.md
-      - glossary.md
   - Clients:
       - Rules of all clients: clients.md
       - stopping.md
@@ -77,20 +79,25 @@ nav:
       - reference/limits.md
       - reference/capacity.md
       - C++ classes and headers: cpp-reference/files.html
-      - reference/protocol.md
       - reference/figures.md
-  - Changelog: CHANGELOG.md
-  - Development:
-      - Contributing: CONTRIBUTING.md
-      - internals/architecture.md
-      - internals/words.md
-      - internals/once.md
-      - internals/raft.md
-      - internals/storage.md
-      - internals/state.md
-      - internals/costs.md
-      - internals/simulator.md
-      - internals/model.md
-      - internals/conformance.md
-      - internals/benchmarking.md
+      - Changelog: CHANGELOG.md
       - Reporting a vulnerability: SECURITY.md
+  - For contributors:
+      - internals/index.md
+      - Contributing: CONTRIBUTING.md
+      - The server:
+          - internals/architecture.md
+          - internals/words.md
+          - internals/raft.md
+          - internals/storage.md
+          - internals/state.md
+          - internals/costs.md
+      - Writing a client:
+          - reference/protocol.md
+          - internals/once.md
+          - internals/conformance.md
+      - Evidence:
+          - internals/simulator.md
+          - internals/model.md
+          - internals/benchmarking.md
+      - internals/releasing.md
