@@ -227,7 +227,7 @@ job_fencing() {
     MySqlTest MySqlOrmTest S3Test PgBouncerPausesTest
 }
 
-# The release from which users upgrade to today's version. "Releasing" in CONTRIBUTING.md says when it changes.
+# The release from which users upgrade to today's version. docs/internals/releasing.md says when it changes.
 previous_release=6ff508b5
 
 # Unpacks that release into build/ci/COMMIT, and builds these targets there.

@@ -363,7 +363,7 @@ class Operator(HostsTest):
         self.desk.run("lockctl get billing/1 --certificate tls/billing-1.crt --key tls/billing-1.key")
 
     def restart(self):
-        self.assertEqual(self.paste("deployment", "stopped at").count("3 of 3 voters"), 3)
+        self.assertEqual(self.paste("upgrades", "stopped at").count("3 of 3 voters"), 3)
 
     def run_the_ci_recipe(self):
         """As on GitHub's runner, each step has its own shell."""

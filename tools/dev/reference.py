@@ -239,8 +239,11 @@ def variables_page() -> str:
 
 def exit_statuses_page() -> str:
     path = "protocol/base/exit_status.h"
-    blocks = [f"## {heading}\n\n" + table(["status", "meaning"], ((number(value), text) for _, value, text in rows))
-              for heading, rows in constants(path, source(path)).items()]
+    remedies = {"kExitLockLost": " See [the causes](../operations/troubleshooting.md#a-client-lost-its-lock)."}
+    blocks = [f"## {heading}\n\n" + table(["status", "meaning"],
+                                          ((number(value), text + remedies.get(name, "")) for name, value, text in rows))
+              for heading, rows in constants(path, source(path)).items()
+              if not heading.startswith("Programs that test the code")]  # Users do not install them.
     return page("Exit statuses",
                 "`lockctl lock`, `once` and `elect` exit with their command's status, unless a case under "
                 "[lockctl lock](#lockctl-lock) applies. `lockctl acquire`, `renew` and `release` use those cases "

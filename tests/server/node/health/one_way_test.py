@@ -11,7 +11,7 @@ from network_problems_test import FIREWALLED_GROUP, OwnNetworkTest, port, run
 from nodes import BIN, TIMEOUT, Cluster, eventually, free_address
 from problems_test import SMALL, problems
 
-PAGE = Path(__file__).resolve().parents[4] / "docs/operations/deployment.md"
+PAGE = Path(__file__).resolve().parents[4] / "docs/operations/upgrades.md"
 STEADY = "--election-timeout-min=800ms", "--election-timeout-max=1100ms"
 
 
@@ -52,7 +52,7 @@ class OneWayTest(OwnNetworkTest):
     def restart_as_in_the_manual(self, limit, *nodes):
         """Returns the nodes that the manual's loop restarts."""
         cluster, restarted = self.cluster, []
-        [loop] = [text for text in re.findall(r"(?s)```sh\n(.*?)```", PAGE.read_text()) if "restart lockd" in text]
+        [loop] = [text for text in re.findall(r"(?s)```sh\n(.*?)```", PAGE.read_text()) if "stopped at" in text]
         loop = re.sub("for node in .*;", f"for node in {' '.join(cluster.endpoints[node] for node in nodes)};", loop)
         loop = loop.replace("sleep 10", "")  # This pause is for spare connections, and no client keeps any here.
         script = 'ssh() { echo "$1"; read; }\n' + loop.replace(":7420", "").replace("timeout 5m", f"timeout {limit}")
