@@ -200,7 +200,7 @@ std::string Explain(Limit limit, const Arguments& arguments, const Measurement& 
       return absl::StrCat("the TTL was the limit: ", measurement.lost_sessions,
                           " sessions were not renewed within ",
                           FormatDurationMs(arguments.ttl.count()),
-                          "; raise --ttl to twice the longest pause, or shorten the pause");
+                          "; raise --ttl to four times the longest pause, or shorten the pause");
     case Limit::kPolicy:
       return "the policy denied requests; pass a --prefix that this principal may lock";
     default:
