@@ -135,7 +135,7 @@ function checkPem(ca, cert, key = "") {
 /** @type {(url: string, init: Attempt, round: number, credentials: {agent?: https.Agent, token?: string}) => Promise<Reply>} */
 function sendAs(url, init, round, {agent = url.startsWith("https:") ? httpsAgent : httpAgent, token}) {
   const authorized = token ? {...init, headers: {authorization: `Bearer ${token}`, ...init.headers}} : init;
-  return send(url, authorized, round, init.dispatcher ? undefined : agent);
+  return send(url, authorized, round, init.dispatcher || init.fetch ? undefined : agent);
 }
 
 /** The content of the files. A new version that loads may still be wrong, so the last one that has worked is kept. */

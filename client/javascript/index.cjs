@@ -63,7 +63,7 @@ var import_node_dns = __toESM(require("node:dns"), 1);
 
 // core/clock.mjs
 var import_node_os = __toESM(require("node:os"), 1);
-var import_node_timers = __toESM(require("node:timers"), 1);
+var import_node_timers = require("node:timers");
 var import_promises = require("node:timers/promises");
 var uptimeTickMs = 1e3;
 var lastReading = { steady: NaN, wall: NaN, uptime: NaN };
@@ -78,7 +78,8 @@ function readClocks() {
   return lastReading;
 }
 function stopwatch() {
-  const isRecent = Math.abs(performance.now() - lastReading.steady) < 1 && Math.abs(Date.now() - lastReading.wall) <= 1;
+  const age = performance.now() - lastReading.steady;
+  const isRecent = age > 0 && age < 1 && Math.abs(Date.now() - lastReading.wall) <= 1;
   const start = isRecent ? lastReading : readClocks();
   return () => {
     const now = readClocks();
@@ -97,12 +98,12 @@ var Alarm = class {
   wait(ms, ref = true) {
     return new Promise((resolve2) => {
       this.#resolve = resolve2;
-      this.#timer = import_node_timers.default.setTimeout(resolve2, Math.max(0, ms));
+      this.#timer = (0, import_node_timers.setTimeout)(resolve2, Math.max(0, ms));
       if (!ref) this.#timer.unref();
     });
   }
   ring() {
-    import_node_timers.default.clearTimeout(this.#timer);
+    (0, import_node_timers.clearTimeout)(this.#timer);
     this.#resolve();
   }
 };
@@ -312,7 +313,8 @@ var CallAttempt = class {
       ),
       body: JSON.stringify(body),
       signal: this.controller.signal,
-      endpoint: this.endpoint
+      endpoint: this.endpoint,
+      isRetry: number > 1
     });
   }
 };
@@ -426,19 +428,20 @@ async function bypassFetch(url, init, address) {
   if ([401, 403].includes(reply.status)) throw new Error(`status ${reply.status} from ${address ?? new URL(url).hostname}`);
   return reply;
 }
-async function chooseAddress(url, { dispatcher }, turn) {
+async function chooseAddress(url, { dispatcher, fetch }, round) {
   const name = nameIn(url);
   if (!name || knownAddresses(name).length === 0) return void 0;
   const { addresses: all, isStale } = await lookUp(name);
   const addresses = all.filter(({ family }) => family === all[0].family);
-  return isStale || addresses.length > 1 && !dispatcher ? addresses[turn % addresses.length].address : void 0;
+  const takesTurns = addresses.length > 1 && round > 1 && !dispatcher && !fetch;
+  return isStale || takesTurns ? addresses[Math.floor(round / 2) % addresses.length].address : void 0;
 }
 async function send(url, init, round, agent) {
-  if (init.fetch) return sendWithFetch(url, init);
-  const address = round % 2 === 0 ? await chooseAddress(url, init, round / 2) : void 0;
+  const mayChoose = round % 2 === 0 || round === 1 && init.isRetry && !agent;
+  const address = mayChoose ? await chooseAddress(url, init, round) : void 0;
   if (agent) return sendWithHttp(url, init, agent, address);
-  if (init.dispatcher) return dispatch(url, init, address);
-  return address || init.isDirect ? bypassFetch(url, init, address) : sendWithFetch(url, init);
+  if (init.dispatcher && !init.fetch) return dispatch(url, init, address);
+  return address || init.isDirect && !init.fetch ? bypassFetch(url, init, address) : sendWithFetch(url, init);
 }
 
 // core/call.mjs
@@ -545,7 +548,7 @@ var Call = class {
     if (nodeTime) this.#cluster.skew_ms = nodeTime - Date.now();
     if (status === 408) {
       const mayRetryAtOnce = this.#arrival.widen({ margin: attempt.margin, age: attempt.age(), hasNodeTime: Boolean(nodeTime) });
-      if (mayRetryAtOnce) return;
+      if (mayRetryAtOnce) return attempt.controller.abort();
     }
     const json = await readReply(response, Boolean(this.#request.body?.lease));
     if (status === 202 && attempt.number < this.#count.attempts) return;
@@ -1103,7 +1106,7 @@ function checkPem(ca, cert, key = "") {
 }
 function sendAs(url, init, round, { agent = url.startsWith("https:") ? httpsAgent : httpAgent, token }) {
   const authorized = token ? { ...init, headers: { authorization: `Bearer ${token}`, ...init.headers } } : init;
-  return send(url, authorized, round, init.dispatcher ? void 0 : agent);
+  return send(url, authorized, round, init.dispatcher || init.fetch ? void 0 : agent);
 }
 var Credentials = class {
   #paths;

@@ -6,7 +6,7 @@ import dns from "node:dns";
 import http from "node:http";
 import https from "node:https";
 import os from "node:os";
-import timers from "node:timers";
+import {clearTimeout as stopTimer, setTimeout as startTimer} from "node:timers";
 import {randomUUID} from "node:crypto";
 import {setImmediate} from "node:timers/promises";
 import {setTimeout as sleep} from "node:timers/promises";
@@ -258,6 +258,7 @@ class CallAttempt {
       body: JSON.stringify(body),
       signal: this.controller.signal,
       endpoint: this.endpoint,
+      isRetry: number > 1,
     });
   }
 }
@@ -423,7 +424,7 @@ class Call {
     if (nodeTime) this.#cluster.skew_ms = nodeTime - Date.now();
     if (status === 408) {
       const mayRetryAtOnce = this.#arrival.widen({margin: attempt.margin, age: attempt.age(), hasNodeTime: Boolean(nodeTime)});
-      if (mayRetryAtOnce) return;
+      if (mayRetryAtOnce) return attempt.controller.abort(); // The body is unread.
     }
     const json = await readReply(response, Boolean(this.#request.body?.lease));
     if (status === 202 && attempt.number < this.#count.attempts) return; // A later attempt has taken over the wait.
@@ -508,7 +509,8 @@ function readClocks() {
 /** Counts milliseconds. The steady clock stops during sleep. The wall clock can be set, so it counts only within a tick of the uptime. */
 function stopwatch() {
   // The uptime comes from a file. A start can share a reading of the last millisecond, which only makes a lease end that much earlier.
-  const isRecent = Math.abs(performance.now() - lastReading.steady) < 1 && Math.abs(Date.now() - lastReading.wall) <= 1;
+  const age = performance.now() - lastReading.steady; // 0 if a test has frozen the clock
+  const isRecent = age > 0 && age < 1 && Math.abs(Date.now() - lastReading.wall) <= 1;
   const start = isRecent ? lastReading : readClocks();
   return () => {
     const now = readClocks();
@@ -530,13 +532,13 @@ class Alarm {
   wait(ms, ref = true) {
     return new Promise((resolve) => {
       this.#resolve = resolve;
-      this.#timer = timers.setTimeout(resolve, Math.max(0, ms));
+      this.#timer = startTimer(resolve, Math.max(0, ms));
       if (!ref) this.#timer.unref();
     });
   }
 
   ring() {
-    timers.clearTimeout(this.#timer);
+    stopTimer(this.#timer);
     this.#resolve();
   }
 }
@@ -1168,9 +1170,10 @@ const delayAfterHandshake = (timeout, handshakeAge) => REACHED * timeout - hands
 /**
  * @typedef {object} Extras
  * @property {any} [dispatcher] an Agent of undici
- * @property {typeof fetch} [fetch] the program's own `fetch`, which no request bypasses
+ * @property {typeof fetch} [fetch] the program's own `fetch`, which a request bypasses only if a look-up fails
  * @property {string} [endpoint] the endpoint with its password, which the URL lacks
  * @property {boolean} [isDirect] if set, the request bypasses the global `fetch` and does not keep the process alive
+ * @property {boolean} [isRetry] whether its call has made an attempt before
  * @property {OnDial} [onDial] called when the agent opens a TLS connection
  */
 /** @typedef {Omit<RequestInit, "headers"> & Extras & {headers: Record<string, string>, signal: AbortSignal}} Attempt the options of one request */
@@ -1233,7 +1236,7 @@ function sendWithHttp(url, {method, headers, body, signal, endpoint, isDirect, o
   });
 }
 
-/** @type {(url: string, init: Attempt, address?: string) => Promise<Reply>} The global `fetch` cannot be given an address. */
+/** @type {(url: string, init: Attempt, address?: string) => Promise<Reply>} A `fetch` cannot be given an address. */
 async function bypassFetch(url, init, address) {
   const reply = await sendWithHttp(url, init, false, address);
   // That `fetch` may add credentials, so only its own refusal is final.
@@ -1243,28 +1246,30 @@ async function bypassFetch(url, init, address) {
 
 /**
  * Returns an address of the URL's host name, if the name has several or its look-up fails. A connection by name always
- * takes the first address that accepts it, even a frozen one. A dispatcher may route by name, so only a failure overrides it.
- * @type {(url: string, init: Attempt, turn: number) => Promise<string | undefined>}
+ * takes the first address that accepts it, even a frozen one. A dispatcher or `fetch` may route by name, so only a failure overrides it.
+ * @type {(url: string, init: Attempt, round: number) => Promise<string | undefined>}
  */
-async function chooseAddress(url, {dispatcher}, turn) {
+async function chooseAddress(url, {dispatcher, fetch}, round) {
   const name = nameIn(url);
   if (!name || knownAddresses(name).length === 0) return undefined;
   const {addresses: all, isStale} = await lookUp(name);
   const addresses = all.filter(({family}) => family === all[0].family);
-  return isStale || (addresses.length > 1 && !dispatcher) ? addresses[turn % addresses.length].address : undefined;
+  const takesTurns = addresses.length > 1 && round > 1 && !dispatcher && !fetch;
+  return isStale || takesTurns ? addresses[Math.floor(round / 2) % addresses.length].address : undefined;
 }
 
 /**
  * Sends one attempt. Without an `agent`, a dispatcher or the program's `fetch`, it uses the global `fetch`, as lockd.mjs does.
- * Odd rounds connect by name, and even rounds take the addresses of that name in turn.
+ * Odd rounds connect by name, and even rounds take the addresses of that name in turn. Only an agent knows the last addresses
+ * itself. Without one, a stalled look-up would cost a timeout for each endpoint, so the first round checks for that too.
  * @type {Send}
  */
 async function send(url, init, round, agent) {
-  if (init.fetch) return sendWithFetch(url, init);
-  const address = round % 2 === 0 ? await chooseAddress(url, init, round / 2) : undefined;
+  const mayChoose = round % 2 === 0 || (round === 1 && init.isRetry && !agent);
+  const address = mayChoose ? await chooseAddress(url, init, round) : undefined;
   if (agent) return sendWithHttp(url, init, agent, address);
-  if (init.dispatcher) return dispatch(url, init, address);
-  return address || init.isDirect ? bypassFetch(url, init, address) : sendWithFetch(url, init);
+  if (init.dispatcher && !init.fetch) return dispatch(url, init, address);
+  return address || (init.isDirect && !init.fetch) ? bypassFetch(url, init, address) : sendWithFetch(url, init);
 }
 
 export {call};

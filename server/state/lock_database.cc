@@ -339,7 +339,7 @@ uint64_t LockDatabase::ListLocks(absl::string_view prefix, uint64_t cursor, size
   size_t own_budget = kListedRecordsMax;
   if (scan_budget == nullptr) scan_budget = &own_budget;
   size_t count = 0;
-  while (cursor < slab.end_index() && count<count_max&& * scan_budget> 0) {
+  while (cursor < slab.end_index() && count < count_max && *scan_budget != 0) {
     --*scan_budget;
     const LockSlot lock(static_cast<uint32_t>(cursor));
     uint64_t next = tables_.locks.lock_folders().Skip(cursor, folder);
@@ -369,7 +369,7 @@ uint64_t LockDatabase::ListHolds(absl::string_view prefix, bool is_whole_name, u
   const Slab<HoldRecord>& slab = tables_.locks.hold_slab();
   const FolderKey folder(rights.Allow(Verb::kRead, prefix) ? prefix : "");
   size_t count = 0;
-  while (cursor < slab.end_index() && count<count_max&& * scan_budget> 0) {
+  while (cursor < slab.end_index() && count < count_max && *scan_budget != 0) {
     --*scan_budget;
     const HoldSlot hold(static_cast<uint32_t>(cursor));
     const uint64_t next = tables_.locks.hold_folders().Skip(cursor, folder);

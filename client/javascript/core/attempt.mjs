@@ -38,6 +38,7 @@ export class CallAttempt {
       body: JSON.stringify(body),
       signal: this.controller.signal,
       endpoint: this.endpoint,
+      isRetry: number > 1,
     });
   }
 }

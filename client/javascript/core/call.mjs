@@ -128,7 +128,7 @@ class Call {
     if (nodeTime) this.#cluster.skew_ms = nodeTime - Date.now();
     if (status === 408) {
       const mayRetryAtOnce = this.#arrival.widen({margin: attempt.margin, age: attempt.age(), hasNodeTime: Boolean(nodeTime)});
-      if (mayRetryAtOnce) return;
+      if (mayRetryAtOnce) return attempt.controller.abort(); // The body is unread.
     }
     const json = await readReply(response, Boolean(this.#request.body?.lease));
     if (status === 202 && attempt.number < this.#count.attempts) return; // A later attempt has taken over the wait.

@@ -1,6 +1,6 @@
 // Measures time on this machine, and waits.
 import os from "node:os";
-import timers from "node:timers";
+import {clearTimeout as stopTimer, setTimeout as startTimer} from "node:timers";
 import {setTimeout as sleep} from "node:timers/promises";
 
 let uptimeTickMs = 1000; // The uptime has whole seconds if /proc/uptime is hidden, as with systemd's ProcSubset=pid.
@@ -22,7 +22,8 @@ function readClocks() {
 /** Counts milliseconds. The steady clock stops during sleep. The wall clock can be set, so it counts only within a tick of the uptime. */
 export function stopwatch() {
   // The uptime comes from a file. A start can share a reading of the last millisecond, which only makes a lease end that much earlier.
-  const isRecent = Math.abs(performance.now() - lastReading.steady) < 1 && Math.abs(Date.now() - lastReading.wall) <= 1;
+  const age = performance.now() - lastReading.steady; // 0 if a test has frozen the clock
+  const isRecent = age > 0 && age < 1 && Math.abs(Date.now() - lastReading.wall) <= 1;
   const start = isRecent ? lastReading : readClocks();
   return () => {
     const now = readClocks();
@@ -44,13 +45,13 @@ export class Alarm {
   wait(ms, ref = true) {
     return new Promise((resolve) => {
       this.#resolve = resolve;
-      this.#timer = timers.setTimeout(resolve, Math.max(0, ms));
+      this.#timer = startTimer(resolve, Math.max(0, ms));
       if (!ref) this.#timer.unref();
     });
   }
 
   ring() {
-    timers.clearTimeout(this.#timer);
+    stopTimer(this.#timer);
     this.#resolve();
   }
 }

@@ -8,9 +8,10 @@ import {knownAddresses, lookUp, lookUpForSocket, nameIn} from "./addresses.mjs";
 /**
  * @typedef {object} Extras
  * @property {any} [dispatcher] an Agent of undici
- * @property {typeof fetch} [fetch] the program's own `fetch`, which no request bypasses
+ * @property {typeof fetch} [fetch] the program's own `fetch`, which a request bypasses only if a look-up fails
  * @property {string} [endpoint] the endpoint with its password, which the URL lacks
  * @property {boolean} [isDirect] if set, the request bypasses the global `fetch` and does not keep the process alive
+ * @property {boolean} [isRetry] whether its call has made an attempt before
  * @property {OnDial} [onDial] called when the agent opens a TLS connection
  */
 /** @typedef {Omit<RequestInit, "headers"> & Extras & {headers: Record<string, string>, signal: AbortSignal}} Attempt the options of one request */
@@ -73,7 +74,7 @@ function sendWithHttp(url, {method, headers, body, signal, endpoint, isDirect, o
   });
 }
 
-/** @type {(url: string, init: Attempt, address?: string) => Promise<Reply>} The global `fetch` cannot be given an address. */
+/** @type {(url: string, init: Attempt, address?: string) => Promise<Reply>} A `fetch` cannot be given an address. */
 async function bypassFetch(url, init, address) {
   const reply = await sendWithHttp(url, init, false, address);
   // That `fetch` may add credentials, so only its own refusal is final.
@@ -83,26 +84,28 @@ async function bypassFetch(url, init, address) {
 
 /**
  * Returns an address of the URL's host name, if the name has several or its look-up fails. A connection by name always
- * takes the first address that accepts it, even a frozen one. A dispatcher may route by name, so only a failure overrides it.
- * @type {(url: string, init: Attempt, turn: number) => Promise<string | undefined>}
+ * takes the first address that accepts it, even a frozen one. A dispatcher or `fetch` may route by name, so only a failure overrides it.
+ * @type {(url: string, init: Attempt, round: number) => Promise<string | undefined>}
  */
-async function chooseAddress(url, {dispatcher}, turn) {
+async function chooseAddress(url, {dispatcher, fetch}, round) {
   const name = nameIn(url);
   if (!name || knownAddresses(name).length === 0) return undefined;
   const {addresses: all, isStale} = await lookUp(name);
   const addresses = all.filter(({family}) => family === all[0].family);
-  return isStale || (addresses.length > 1 && !dispatcher) ? addresses[turn % addresses.length].address : undefined;
+  const takesTurns = addresses.length > 1 && round > 1 && !dispatcher && !fetch;
+  return isStale || takesTurns ? addresses[Math.floor(round / 2) % addresses.length].address : undefined;
 }
 
 /**
  * Sends one attempt. Without an `agent`, a dispatcher or the program's `fetch`, it uses the global `fetch`, as lockd.mjs does.
- * Odd rounds connect by name, and even rounds take the addresses of that name in turn.
+ * Odd rounds connect by name, and even rounds take the addresses of that name in turn. Only an agent knows the last addresses
+ * itself. Without one, a stalled look-up would cost a timeout for each endpoint, so the first round checks for that too.
  * @type {Send}
  */
 export async function send(url, init, round, agent) {
-  if (init.fetch) return sendWithFetch(url, init);
-  const address = round % 2 === 0 ? await chooseAddress(url, init, round / 2) : undefined;
+  const mayChoose = round % 2 === 0 || (round === 1 && init.isRetry && !agent);
+  const address = mayChoose ? await chooseAddress(url, init, round) : undefined;
   if (agent) return sendWithHttp(url, init, agent, address);
-  if (init.dispatcher) return dispatch(url, init, address);
-  return address || init.isDirect ? bypassFetch(url, init, address) : sendWithFetch(url, init);
+  if (init.dispatcher && !init.fetch) return dispatch(url, init, address);
+  return address || (init.isDirect && !init.fetch) ? bypassFetch(url, init, address) : sendWithFetch(url, init);
 }

@@ -104,6 +104,19 @@ class Renewals(unittest.TestCase):
             }});
             assert.deepEqual((await (await fetch("http://{plain.apis[0]}/v1/locks/a")).json()).holders, []);"""))
 
+    def test_a_fetch_that_waits_for_the_resolver_is_bypassed_in_the_second_attempt(self) -> None:
+        plain = Cluster(self, 1)
+        self.finish(self.start(SecureCluster(self, 1), f"""
+            let stalled;
+            const endpoints = Array(5).fill("http://{plain.apis[0].replace('127.0.0.1', 'localhost')}");
+            const own = (url, init) => (stalled ? new Promise((resolve) => stalled.push(resolve)) : fetch(url, init));
+            await new Client({{endpoints, fetch: own, log}}).withLock("a", async () => {{
+              await awaitTest();
+              dns.lookup = () => {{}};
+              stalled = [];
+            }});
+            assert(stalled.length >= 1 && stalled.length < endpoints.length, `${{stalled.length}} attempts have stalled`);"""))
+
     def test_a_name_that_moves_is_followed(self) -> None:
         cluster = SecureCluster(self, 1)
         self.finish(self.start(cluster, f"""

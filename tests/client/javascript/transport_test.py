@@ -65,14 +65,15 @@ class Transport(unittest.TestCase):
             assert.deepEqual([seen, sockets], [["Bearer x"], []]);""")
 
     def test_a_cycle_stays_within_its_budgets(self) -> None:
-        """The clocks stand still, so that the counts do not depend on the speed of the machine."""
+        """The clocks almost stand still, so that the counts do not depend on the speed of the machine."""
         self.run_program("""
             import os from "node:os";
             const endpoints = Array(3).fill(url.replace("127.0.0.1", "localhost")), client = create({endpoints}), now = Date.now() + 60_000;
             await client.withLock(name, () => {});
             const counts = {uptimes: 0, controllers: 0};
             Date.now = () => now;
-            Object.defineProperty(performance, "now", {value: () => now});
+            let steady = 1e6;
+            Object.defineProperty(performance, "now", {value: () => (steady += 1e-6)});
             await client.withLock(name, () => {});
             const {uptime} = os;
             os.uptime = () => (counts.uptimes++, uptime());
@@ -83,6 +84,18 @@ class Transport(unittest.TestCase):
             await client.withLock(name, () => {});
             assert.deepEqual([statuses, sockets], [[201, 200], []]);
             assert(counts.uptimes <= 3 && counts.controllers <= 3, JSON.stringify(counts));""")
+
+    def test_frozen_clocks_do_not_start_a_lease_in_the_past(self) -> None:
+        self.run_program("""
+            import os from "node:os";
+            const now = Date.now() + 60_000, {uptime} = os, client = create({});
+            Date.now = () => now;
+            Object.defineProperty(performance, "now", {value: () => 1e6});
+            await client.withLock(name, () => {});
+            os.uptime = () => uptime() + 3600;
+            statuses.length = 0;
+            await client.withLock(name, (lock) => assert(lock.held()));
+            assert.deepEqual(statuses, [201, 200]);""")
 
     def test_clients_without_tls_settings_share_a_connection(self) -> None:
         self.run_program("""

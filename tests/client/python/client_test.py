@@ -13,7 +13,7 @@ from fake_node import HANG_UP, SILENT, FakeNode
 from lockd import lock_pb2 as pb
 from lockd.addresses import Addresses
 from lockd.core.machine import Machine
-from lockd.core.wire import ACQUIRE, ATTACH, CLOSE, GET, HELLO, KEEP_ALIVE, LIST, OPEN, PING, RELEASE, STATUS
+from lockd.core.wire import ACQUIRE, ATTACH, CLOSE, GET, HELLO, KEEP_ALIVE, LIST, OPEN, PING, RELEASE, STATUS, WATCH
 from lockd.endpoints import Endpoint
 
 TIMEOUT = 30.0
@@ -54,6 +54,23 @@ class ClientTest(unittest.TestCase):
             next(pages) if opcode == LIST else pb.GetLockReply(lock=record(request.name, 2, 3, 4)) if opcode == GET else None)
         self.assertEqual({lock.name: [each.token for each in lock.holders] for lock in self.client().list()},
                          {"same": [1, 2], "changed": [3, 4], "missed": [3, 4]})
+
+    def test_the_state_of_a_watch_has_a_lock_that_passes_on_between_two_pages(self) -> None:
+        def page(index: int, cursor: int, name: bytes, token: int) -> Any:
+            return pb.ListLocksReply(stamp={"applied_index": index}, next_cursor=cursor, locks=[{"lock_id": name, "holds": [{"token": token}]}])
+
+        pages = iter([page(10, 1, b"p/ended", 1), page(12, 0, b"p/same", 3)])
+        changes = [pb.LockEvent(index=11, kind=pb.LOCK_EVENT_KIND_GRANTED, lock_id=b"p/passed", token=4),
+                   pb.LockEvent(index=12, kind=pb.LOCK_EVENT_KIND_RELEASED, lock_id=b"p/passed", token=2),
+                   pb.LockEvent(index=12, kind=pb.LOCK_EVENT_KIND_ENDED, lock_id=b"p/ended", token=1)]
+        self.node.script = lambda opcode, request: (
+            next(pages) if opcode == LIST else None if opcode != WATCH
+            else pb.WatchReply(through_index=12, events=changes) if request.after_index else pb.WatchReply(through_index=10))
+        with self.client().watch(prefix="p/") as watch:
+            state = []
+            while not watch.has_state:
+                state.append(watch.next())
+        self.assertEqual([(each.kind, each.name, each.token) for each in state], [("state", "p/passed", 4), ("state", "p/same", 3)])
 
     def test_locks_and_releases(self) -> None:
         with self.client().lock("a", wait=5) as lock:

@@ -1,4 +1,5 @@
 """Reads that take several requests. Each is a generator that yields calls; the front end completes them."""
+import dataclasses
 from collections import deque
 from collections.abc import Generator
 from typing import Any, TypeVar
@@ -90,21 +91,39 @@ class WatchCursor:
         """Reads the current position and the holds that exist."""
         yield (call := self._watch(0, 0, 0))
         index = call.reply.through_index
-        state_index, locks = yield from self._read_state()
+        state_index, last_index, locks = yield from self._read_state()
         state = [Event("state", state_index, records.decode(name), each.owner, each.session_id, each.token, each.mode, each.value)
                  for name, parts in locks.items() for part in parts for each in records.lock_info(part, name).holders]
+        if last_index > state_index:
+            state = yield from self._catch_up(state, state_index, last_index)
         self.events += [Event("restart", index), *state] if self.is_started else state
         self._cluster_id, self._index, self._event_count, self.is_started = call.cluster_id, index, 0, True
         self._state_index = state_index
 
-    def _read_state(self) -> Read[tuple[int, dict[bytes, list[Any]]]]:
-        """Returns the records of each name, and an index up to which they include all changes."""
+    def _read_state(self) -> Read[tuple[int, int, dict[bytes, list[Any]]]]:
+        """Returns the indexes at which the read began and ended, and the records of each name."""
         if self._name:  # Unlike a list, this request does not search the other locks.
             reply = yield from _get(self._name)
             if reply.lock.hold_count <= len(reply.lock.holds):
-                return reply.stamp.applied_index, {self._name: [reply.lock]}
+                return reply.stamp.applied_index, reply.stamp.applied_index, {self._name: [reply.lock]}
         pages = yield from _pages(self._name or self._prefix, each_hold=True, whole_name=bool(self._name))
-        return pages[0].stamp.applied_index, _by_name(pages)
+        return pages[0].stamp.applied_index, pages[-1].stamp.applied_index, _by_name(pages)
+
+    def _catch_up(self, state: list[Event], first: int, last: int) -> Read[list[Event]]:
+        """Applies the grants and ends since the first page. Pages alone can miss a lock that passes on between two of them."""
+        holds = {(each.name, each.token): each for each in state}
+        position = first, 0
+        while position[0] < last:
+            yield (call := self._watch(*position, 0))
+            for event in map(records.event, call.reply.events):
+                if event.kind == "granted":
+                    holds.setdefault((event.name, event.token), dataclasses.replace(event, kind="state", index=first))
+                elif event.kind in ("released", "ended"):
+                    holds.pop((event.name, event.token), None)
+            before, position = position, (call.reply.through_index, call.reply.through_events)
+            if call.reply.is_gone or position <= before:
+                break  # The polls repair the state, or restart the watch.
+        return [holds[key] for key in sorted(holds)]
 
     def poll(self, seconds: float) -> Read[None]:
         """Waits for events, and appends them to `events`. Waits for `seconds`, but at most for LONG_POLL."""
