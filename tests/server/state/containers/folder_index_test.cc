@@ -74,7 +74,7 @@ TEST(FolderIndex, FindsOneNameBesideAMillionInAFewSteps) {
     index.Add(700'000, FolderKey(parent + "members/eu/a"));
     const Search search = Find(index, parent + "members/", kSlots);
     EXPECT_EQ(search.slots, std::vector<uint32_t>{700'000}) << parent;
-    EXPECT_LE(search.calls, 32) << parent;
+    EXPECT_LE(search.calls, 34) << parent;  // 16 for the chunks, 17 within one, and the end
   }
 }
 
