@@ -105,13 +105,15 @@ TEST_F(Guest, AtATerminalWhatAScriptHasStartedDiesWithTheJob) {
 
 // If the guard kept the connection open, the cluster would not notice lockctl's death. If it kept a
 // pipe open, the reader would not see the end of the command's output.
-TEST_F(Guest, TheGuardKeepsOnlyItsPipeOpen) {
+TEST_F(Guest, TheGuardKeepsOnlyItsOwnDescriptorsOpen) {
   const ProcessResult result =
       Run(Lock("guard",
-               "until [ \"$(ls /proc/$PPID/fd)\" = 0 ]; do sleep 0.05; done;"
-               "readlink /proc/$PPID/fd/0"));
+               "until [ \"$(echo $(ls /proc/$PPID/fd))\" = '0 1 2' ]; do sleep 0.05; done;"
+               "readlink /proc/$PPID/fd/*"));
   EXPECT_EQ(result.exit_status, 0) << result.error;
-  EXPECT_THAT(result.output, HasSubstr("pipe:"));
+  EXPECT_THAT(result.output, ::testing::StartsWith("pipe:"));
+  EXPECT_THAT(result.output,
+              ::testing::EndsWith("]\nanon_inode:[signalfd]\nanon_inode:[timerfd]\n"));
 }
 
 TEST_F(Guest, WhatACommandLeavesBehindLivesOn) {
