@@ -31,6 +31,7 @@ mtype = {
   EVERY_CLOSE_STARTS_GRACE,
   PING_WITHOUT_EPOCH_COUNTS,
   DEPOSED_LEADER_RENEWS,
+  KEEP_ALIVE_ANSWERED_AFTER_CLOSE,
   DISCONNECT_IGNORES_EPOCH,
   ATTACH_LEAVES_GRACE_RUNNING,
   CLIENT_COUNTS_FROM_REPLY,
@@ -142,10 +143,11 @@ proctype Node(byte id) {
        it.stage = ANSWERED
      }
 
-  /* A keep-alive needs a commit. */
+  /* A keep-alive needs a commit. That may follow the close, but the reply then has no connection. */
   :: d_step {
        it.request == KEEP_ALIVE && it.stage == SENT && it.leader == term && it.attach_epoch == epoch && !has_ended ->
-       ttl_left = TTL; it.stage = ANSWERED
+       ttl_left = TTL;
+       it.stage = (it.is_closed && FAULT != KEEP_ALIVE_ANSWERED_AFTER_CLOSE -> SENT : ANSWERED)
      }
   :: d_step {
        FAULT == DEPOSED_LEADER_RENEWS && it.request == KEEP_ALIVE && it.stage == SENT && it.leader < term ->

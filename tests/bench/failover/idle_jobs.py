@@ -84,7 +84,7 @@ def main() -> None:
             subprocess.run([programs / "lockd", "certificates", ".", "--hosts", ",".join(HOSTS), "--clients", "admin"],
                            check=True, stdout=subprocess.DEVNULL)
             costs[name].append(measure(kind(programs, stack), arguments.jobs, arguments.seconds))
-    medians = {name: Cost(*map(statistics.median, zip(*rounds))) for name, rounds in costs.items()}
+    medians = {name: Cost(*(statistics.median(list[float](field)) for field in zip(*rounds))) for name, rounds in costs.items()}
     etcd = medians["etcd"]
     print("client us/s  nodes us/s  client wake-ups/s  CPU / etcd's")
     for name, (client_us, nodes_us, wake_ups) in medians.items():
