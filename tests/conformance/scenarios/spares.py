@@ -5,6 +5,7 @@ import unittest
 from collections.abc import Callable
 
 import nodes
+from runner import api_ports
 from runner.clients import Request
 from runner.clusters import Cluster, HiddenCluster, start_balancer, start_proxy
 from runner.episodes import DEFAULT_TTL
@@ -99,7 +100,9 @@ def spare_through_balancer(run: Run) -> None:
     balancer.balance(run.cluster.endpoints[follower])
     if not run.group.together(lambda: poll(lambda: run.cluster.metric(follower, "spare_connections") >= len(all_holds))):
         raise Violation(Rule.WRONG_RESULT, f"not all of {len(all_holds)} holders have a spare", _OUTAGE_TOLERATED)
-    balancer.balance(nodes.free_address(run.scope))
+    nowhere = nodes.free_address(run.scope)
+    api_ports.reserve(run.scope, nowhere)
+    balancer.balance(nowhere)
     survive_killed_leader(run, hold)
 
 
