@@ -7,7 +7,7 @@ include(LockdHeaders)
 
 add_subdirectory(protocol)
 add_subdirectory(client)
-# <lockd/same_build.h> must see the protobuf that the program links, even if the system has another.
+# <lockd/detail/same_build.h> must see the protobuf that the program links, even if the system has another.
 target_include_directories(lockd_client_library SYSTEM INTERFACE
   $<BUILD_INTERFACE:$<TARGET_PROPERTY:protobuf::libprotobuf,INTERFACE_INCLUDE_DIRECTORIES>>)
 if(LOCKD_BUILD_PROGRAMS)

@@ -19,7 +19,7 @@
 #include <string>
 #include <utility>
 
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
 #include <lockd/distributed_lock.h>
 #include "client/calls/lock_wait.h"
 #include "client/net/background_loop.h"

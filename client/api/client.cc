@@ -198,9 +198,10 @@ void ClientShared::AbandonAll() {
 // ---- Client
 
 Client::Client(std::shared_ptr<ClientShared> shared)
-    : context_(shared->loop.MakeCompletionContext()),
-      shared_(std::move(shared)),
-      source_(std::make_shared<internal::SessionSource>(shared_, shared_->options.session)) {}
+    : source_(std::make_shared<internal::SessionSource>(shared, shared->options.session)) {
+  context_ = shared->loop.MakeCompletionContext();
+  shared_ = std::move(shared);
+}
 
 Client::~Client() = default;
 Client::Client(Client&&) noexcept = default;
@@ -217,7 +218,7 @@ const std::vector<std::string>& Client::endpoints() const {
   return shared()->options.endpoints;
 }
 
-const std::shared_ptr<ClientShared>& Client::shared() const {
+const std::shared_ptr<ClientShared>& internal::ClientBase::shared() const {
   LOCKD_CHECK(shared_ != nullptr, "a call on a Client that was moved from");
   return shared_;
 }

@@ -112,6 +112,10 @@ internal::PendingRelease::PendingRelease(const PendingRelease& other)
   if (hold_ != nullptr) ++hold_->pending_releases;
 }
 
+const std::shared_ptr<internal::HoldState>& internal::StateOf(const DistributedLock& lock) {
+  return lock.hold_;
+}
+
 void internal::PendingRelease::Drop() {
   if (--hold_->pending_releases == 0) ReleaseHold(hold_, is_unused_, nullptr);
 }

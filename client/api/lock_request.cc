@@ -4,7 +4,7 @@
 
 namespace lockd {
 
-LockRequest LockRequest::For(internal::NameRef name, const AcquireOptions& options) {
+LockRequest LockRequest::For(NameRef name, const AcquireOptions& options) {
   return For(internal::NameList{name}, options);
 }
 

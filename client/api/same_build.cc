@@ -1,4 +1,4 @@
-#include <lockd/same_build.h>
+#include <lockd/detail/same_build.h>
 
 namespace lockd::internal::build {
 

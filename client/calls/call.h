@@ -30,7 +30,7 @@
 #include <utility>
 
 #include <lockd/client.h>
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
 #include <lockd/options.h>
 #include "absl/status/statusor.h"
 #include "client/calls/client_shared.h"

@@ -10,7 +10,7 @@
 #include <memory>
 #include <utility>
 
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
 #include "client/net/loop.h"
 
 namespace lockd::internal {

@@ -8,7 +8,7 @@
 #include <stop_token>
 #include <utility>
 
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
 #include "absl/status/status.h"
 #include "client/api/blocking_call.h"
 #include "client/net/forks.h"

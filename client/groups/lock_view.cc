@@ -46,14 +46,14 @@ absl::Status LockView::WaitUntilLoaded(const std::stop_token& stop) const {
   return internal::BlockFor(&internal::AwaitLoaded, core_, stop);
 }
 
-std::optional<LockHolder> LockView::Holder(internal::NameRef name) const {
+std::optional<LockHolder> LockView::Holder(NameRef name) const {
   std::vector<LockHolder> oldest =
       core_->WithTable([&](const HolderTable& table) { return table.Holders(name.text, 1); });
   if (oldest.empty()) return std::nullopt;
   return std::move(oldest.front());
 }
 
-std::vector<LockHolder> LockView::Holders(internal::NameRef name) const {
+std::vector<LockHolder> LockView::Holders(NameRef name) const {
   return core_->WithTable([&](const HolderTable& table) { return table.Holders(name.text); });
 }
 

@@ -12,12 +12,12 @@
 
 namespace lockd {
 
-uint32_t ShardOf(internal::NameRef key, uint32_t shards) {
+uint32_t ShardOf(NameRef key, uint32_t shards) {
   LOCKD_CHECK(shards > 0, "ShardOf needs a positive number of shards");
   return Crc32c({key.text.data(), key.text.size()}) % shards;
 }
 
-std::string ShardName(internal::NameRef prefix, uint32_t shard) {
+std::string ShardName(NameRef prefix, uint32_t shard) {
   return absl::StrCat(std::string(prefix.text), "shards/", shard);
 }
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <lockd/detail/timed_lockable.h>
 #include <lockd/options.h>
-#include <lockd/timed_lockable.h>
 #include "client/net/environment.h"
 
 namespace lockd::internal {

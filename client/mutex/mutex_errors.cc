@@ -4,7 +4,8 @@
 #include <chrono>
 #include <system_error>
 
-#include <lockd/timed_lockable.h>
+#include <lockd/detail/timed_lockable.h>
+#include <lockd/lock_error.h>
 #include "client/api/blocking_call.h"
 #include "client/api/process_exit.h"
 #include "client/net/background_loop.h"

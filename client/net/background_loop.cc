@@ -5,7 +5,7 @@
 #include <chrono>
 #include <utility>
 
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
 #include "absl/cleanup/cleanup.h"
 #include "client/net/boot_timer.h"
 #include "client/net/environment.h"

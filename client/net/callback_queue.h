@@ -12,7 +12,7 @@
 #include <thread>
 #include <utility>
 
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
 #include "client/net/forks.h"
 #include "client/net/uncancellable.h"
 #include "protocol/base/mutex.h"

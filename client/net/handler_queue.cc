@@ -4,7 +4,7 @@
 #include <typeinfo>
 #include <utility>
 
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
 #include "absl/cleanup/cleanup.h"
 
 namespace lockd::internal {

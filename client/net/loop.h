@@ -18,7 +18,7 @@
 #include <string>
 #include <utility>
 
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
 #include "absl/cleanup/cleanup.h"
 #include "client/net/background_loop.h"
 #include "client/net/client_tls.h"

@@ -10,7 +10,7 @@
 #include <set>
 #include <string>
 
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
 #include <lockd/options.h>
 #include "absl/strings/string_view.h"
 #include "protocol/base/mutex.h"

@@ -12,7 +12,7 @@ from nodes import BIN, shared_cluster
 
 CXX = os.environ.get("CXX", "g++")
 PROGRAM = Path(__file__).resolve().parent / "program/with_fake_cluster.cc"
-HEADER_ALONE = "#include <lockd/same_build.h>\nint main() {}\n"
+HEADER_ALONE = "#include <lockd/detail/same_build.h>\nint main() {}\n"
 OTHER_ASIO = ["-fno-rtti", *(f"-DBOOST_ASIO_DISABLE_{name}"
                             for name in ("THREAD_KEYWORD_EXTENSION", "STD_ATOMIC", "STD_ATOMIC_WAIT"))]
 

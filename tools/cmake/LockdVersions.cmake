@@ -1,6 +1,6 @@
 # Compares a project's Abseil and protobuf with those of the installed library. Installed beside lockd-config.cmake.
 #
-# The versions come from the headers, as in <lockd/same_build.h>. CMake's variables would not do: a library from
+# The versions come from the headers, as in <lockd/detail/same_build.h>. CMake's variables would not do: a library from
 # add_subdirectory sets none, and the two ways to find protobuf number the same release differently.
 
 # Sets RESULT to the number that a header of TARGET defines as MACRO, or to "" if it is unknown.

@@ -165,7 +165,7 @@ FOLDERS = {
     "client/c/": Folder(
         ("protocol/", PUBLIC, "client/api/", "client/mutex/", "client/net/forks.h", "client/net/uncancellable.h"), ("absl", "posix")
     ),
-    PUBLIC + "same_build.h": Folder((), ("absl", "asio", "protobuf"), own_folder=False),
+    PUBLIC + "detail/same_build.h": Folder((), ("absl", "asio", "protobuf"), own_folder=False),
     PUBLIC + "lockd.h": Folder((), ("posix",), own_folder=False),
     "client/calls/": Folder(("protocol/", PUBLIC, *CLIENT_INTERNALS), CLIENT_LIBRARIES),
     "client/driver/": Folder(("protocol/", PUBLIC, "client/net/", "client/session/"), CLIENT_LIBRARIES),

@@ -31,14 +31,12 @@
 #include <utility>
 
 #include <lockd/blocking_client.h>
+#include <lockd/detail/names.h>
+#include <lockd/detail/timed_lockable.h>
 #include <lockd/distributed_lock.h>
-#include <lockd/timed_lockable.h>
+#include <lockd/lock_error.h>
 
 namespace lockd {
-
-namespace internal {
-class CachedHold;
-}
 
 class CachedLock : public internal::TimedLockable<CachedLock> {
  public:

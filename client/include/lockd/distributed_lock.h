@@ -39,7 +39,9 @@
 #include <lockd/base/ids.h>
 #include <lockd/base/print.h>
 #include <lockd/boot_clock.h>
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
+#include <lockd/detail/entry_points.h>
+#include <lockd/detail/pending_release.h>
 #include <lockd/lock_mode.h>
 #include <lockd/lock_request.h>
 #include <lockd/options.h>
@@ -48,7 +50,6 @@
 namespace lockd {
 
 class BlockingSession;
-class DistributedLock;
 
 struct [[nodiscard]] ConvertResult {
   ConvertStatus status = ConvertStatus::kUnavailable;
@@ -62,53 +63,6 @@ struct [[nodiscard]] ConvertResult {
   // ended.
   [[nodiscard]] absl::Status ToStatus() const;
 };
-
-namespace internal {
-struct HoldState;
-// Returns null for an empty lock.
-inline const std::shared_ptr<HoldState>& StateOf(const DistributedLock& lock);
-// Hands the release to the session. `done` may be null.
-void ReleaseHold(const std::shared_ptr<HoldState>& hold, bool is_unused,
-                 Completion<ReleaseStatus> done, boost::asio::cancellation_slot slot = {});
-void WaitForLoss(const std::shared_ptr<HoldState>& hold, boost::asio::cancellation_slot slot,
-                 Completion<absl::Status> done);
-void SetHoldValue(const std::shared_ptr<HoldState>& hold, std::string value,
-                  boost::asio::cancellation_slot slot, Completion<SetValueStatus> done);
-void ConvertHold(const std::shared_ptr<HoldState>& hold, LockMode mode, ConvertOptions options,
-                 boost::asio::cancellation_slot slot, Completion<ConvertResult> done);
-
-// Owns a hold from the call of Release until Asio starts the operation. That never happens in a
-// cancelled coroutine, or if a deferred operation is dropped. The last copy then releases the hold.
-class PendingRelease {
- public:
-  PendingRelease(std::shared_ptr<HoldState> hold, bool is_unused)
-      : hold_(std::move(hold)), is_unused_(is_unused) {}
-  PendingRelease(const PendingRelease& other);
-  PendingRelease(PendingRelease&& other) noexcept = default;
-  PendingRelease& operator=(PendingRelease other) noexcept {
-    std::swap(hold_, other.hold_);
-    std::swap(is_unused_, other.is_unused_);
-    return *this;
-  }
-  ~PendingRelease() {
-    if (hold_ != nullptr) Drop();
-  }
-
-  explicit operator bool() const { return hold_ != nullptr; }
-  // Starts the release. This copy is never dropped, so no other one can become the last.
-  static void Start(PendingRelease self, boost::asio::cancellation_slot slot,
-                    Completion<ReleaseStatus>&& done) {
-    ReleaseHold(self.hold_, self.is_unused_, std::move(done), slot);
-    self.hold_.reset();
-  }
-
- private:
-  void Drop();
-
-  std::shared_ptr<HoldState> hold_;
-  bool is_unused_;
-};
-}  // namespace internal
 
 class DistributedLock {
  public:
@@ -259,10 +213,6 @@ class DistributedLock {
   internal::CompletionContext context_;  // remains after a release or a move
   std::shared_ptr<internal::HoldState> hold_;
 };
-
-inline const std::shared_ptr<internal::HoldState>& internal::StateOf(const DistributedLock& lock) {
-  return lock.hold_;
-}
 
 // The result owns the lock, so keep it for as long as the lock is needed. Testing a temporary, as
 // in `if (client.Acquire("a"))`, does not compile. To only find out whether a lock was

@@ -24,66 +24,17 @@
 
 #include <chrono>
 #include <compare>
-#include <concepts>
 #include <cstdint>
 #include <functional>
-#include <initializer_list>
 #include <string>
-#include <string_view>
-#include <type_traits>
 #include <vector>
 
+#include <lockd/detail/names.h>
 #include <lockd/lock_mode.h>
+#include <lockd/name_ref.h>
 #include <lockd/options.h>
 
 namespace lockd {
-
-namespace internal {
-
-template <typename T>
-concept StringLike = requires(const T& text) {
-  { text.substr(0).data() } -> std::convertible_to<const char*>;
-  text.size();
-};
-// std::string_view or absl::string_view.
-template <typename T>
-concept StringView = StringLike<T> && !std::is_convertible_v<const T&, std::string>;
-
-// Refers to a name of any string type for the duration of a call.
-struct NameRef {
-  template <StringLike T>
-  NameRef(const T& name)  // NOLINT(google-explicit-constructor)
-      : text(name.data(), name.size()) {}
-  template <std::convertible_to<const char*> T>
-  NameRef(const T& name)  // NOLINT(google-explicit-constructor)
-      : text(static_cast<const char*>(name)) {}
-
-  std::string_view text;
-};
-using NameList = std::initializer_list<NameRef>;
-
-template <typename T>
-concept NameContainer = requires(const T& names) {
-  NameRef(*names.begin());
-};
-
-template <typename T>
-concept NonPointerName = !std::is_pointer_v<T> && std::is_convertible_v<const T&, NameRef>;
-
-// An element of a list in Acquire.
-struct ListedName : NameRef {
-  template <NonPointerName T>
-  ListedName(const T& name) : NameRef(name) {}  // NOLINT(google-explicit-constructor)
-};
-using AcquireList = std::initializer_list<ListedName>;
-
-// Matches the lists that would otherwise convert to std::string(first, last).
-struct PointerPair {
-  template <std::convertible_to<const char*> Pointer>
-  PointerPair(Pointer first, Pointer second);
-};
-
-}  // namespace internal
 
 // One name, and the mode in which to hold it.
 struct Claim {
@@ -102,11 +53,11 @@ struct LockRequest {
     LockRequest request{.claims = {}, .options = options};
     for (const auto& name : names) {
       request.claims.push_back(
-          {std::string(internal::NameRef(name).text), options.mode, options.permits, options.of});
+          {std::string(NameRef(name).text), options.mode, options.permits, options.of});
     }
     return request;
   }
-  [[nodiscard]] static LockRequest For(internal::NameRef name, const AcquireOptions& options = {});
+  [[nodiscard]] static LockRequest For(NameRef name, const AcquireOptions& options = {});
   // Returns a request in which each name has its own mode:
   // For({{"source", LockMode::kShared}, {"target"}}, 5s).
   [[nodiscard]] static LockRequest For(std::vector<Claim> claims, std::chrono::milliseconds wait);
@@ -136,28 +87,6 @@ struct LockRequest {
   // As ClientOptions::trace_id, for this request only.
   std::string trace_id{};
 };
-
-namespace internal {
-// What Acquire accepts in place of a std::string: a string view, or a list or vector of names.
-template <typename T>
-concept OtherNames = !std::is_convertible_v<const T&, std::string> && requires(const T& names) {
-  LockRequest::For(names);
-};
-template <typename T>
-concept AnyNames = std::is_convertible_v<const T&, std::string> || OtherNames<T>;
-// What the Acquire of a client accepts in place of a NameRef.
-template <typename T>
-concept NamesBeyondRef = AnyNames<T> && !std::is_convertible_v<const T&, NameRef>;
-
-template <AnyNames Names>
-LockRequest RequestFor(const Names& names, const AcquireOptions& options) {
-  if constexpr (OtherNames<Names>) {
-    return LockRequest::For(names, options);
-  } else {
-    return LockRequest::For(std::string(names), options);
-  }
-}
-}  // namespace internal
 
 }  // namespace lockd
 

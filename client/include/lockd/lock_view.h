@@ -38,9 +38,11 @@
 #include <lockd/base/ids.h>
 #include <lockd/blocking_client.h>
 #include <lockd/client.h>
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
+#include <lockd/detail/entry_points.h>
 #include <lockd/lock_mode.h>
 #include <lockd/lock_request.h>
+#include <lockd/name_ref.h>
 
 namespace lockd {
 
@@ -73,14 +75,6 @@ struct LockViewOptions {
   std::function<void(const HolderChange& change)> on_change{};
 };
 
-namespace internal {
-class ViewCore;
-template <typename Message>
-class CallbackQueue;
-void AwaitLoaded(const std::shared_ptr<ViewCore>& view, boost::asio::cancellation_slot slot,
-                 Completion<absl::Status> done);
-}  // namespace internal
-
 class LockView {
  public:
   // The view starts to load at once.
@@ -104,9 +98,9 @@ class LockView {
   }
 
   // Returns the oldest holder of the lock with this full name, or nullopt if it has none.
-  [[nodiscard]] std::optional<LockHolder> Holder(internal::NameRef name) const;
+  [[nodiscard]] std::optional<LockHolder> Holder(NameRef name) const;
   // Returns all its holders, in the order of their tokens.
-  [[nodiscard]] std::vector<LockHolder> Holders(internal::NameRef name) const;
+  [[nodiscard]] std::vector<LockHolder> Holders(NameRef name) const;
   // Returns a copy of the whole table.
   [[nodiscard]] std::map<std::string, std::vector<LockHolder>> All() const;
 

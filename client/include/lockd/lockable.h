@@ -44,16 +44,14 @@
 #include <utility>
 
 #include <lockd/blocking_client.h>
+#include <lockd/detail/names.h>
+#include <lockd/detail/timed_lockable.h>
 #include <lockd/distributed_lock.h>
+#include <lockd/lock_error.h>
 #include <lockd/lock_mode.h>
 #include <lockd/options.h>
-#include <lockd/timed_lockable.h>
 
 namespace lockd {
-
-namespace internal {
-class LockOwners;
-}
 
 class Lockable : public internal::TimedLockable<Lockable> {
  public:

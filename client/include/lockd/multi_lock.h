@@ -25,15 +25,13 @@
 #include <vector>
 
 #include <lockd/blocking_client.h>
+#include <lockd/detail/names.h>
+#include <lockd/detail/timed_lockable.h>
 #include <lockd/distributed_lock.h>
+#include <lockd/lock_error.h>
 #include <lockd/lock_request.h>
-#include <lockd/timed_lockable.h>
 
 namespace lockd {
-
-namespace internal {
-class LockOwners;
-}
 
 class MultiLock : public internal::TimedLockable<MultiLock> {
  public:

@@ -49,7 +49,9 @@
 #include <lockd/base/ids.h>
 #include <lockd/base/print.h>
 #include <lockd/boot_clock.h>
-#include <lockd/completion.h>
+#include <lockd/detail/acquire_forms.h>
+#include <lockd/detail/completion.h>
+#include <lockd/detail/entry_points.h>
 #include <lockd/distributed_lock.h>
 #include <lockd/lock_request.h>
 #include <lockd/options.h>
@@ -57,20 +59,6 @@
 #include <lockd/time_to_wait.h>
 
 namespace lockd {
-
-namespace internal {
-class SessionOwner;
-const CompletionContext& ContextOf(const SessionOwner& session);
-void AcquireLock(const std::shared_ptr<SessionOwner>& session, std::string name,
-                 AcquireOptions options, boost::asio::cancellation_slot slot,
-                 Completion<AcquireResult> done);
-void AcquireLocks(const std::shared_ptr<SessionOwner>& session, LockRequest request,
-                  boost::asio::cancellation_slot slot, Completion<AcquireResult> done);
-void CloseSession(const std::shared_ptr<SessionOwner>& session, boost::asio::cancellation_slot slot,
-                  Completion<absl::Status> done);
-void WriteTicket(const std::shared_ptr<SessionOwner>& session, boost::asio::cancellation_slot slot,
-                 Completion<absl::StatusOr<std::string>> done);
-}  // namespace internal
 
 // The times that a watchdog needs to act before the deadline.
 struct SessionValidity {

@@ -38,26 +38,21 @@
 #include <lockd/base/ids.h>
 #include <lockd/blocking_client.h>
 #include <lockd/client.h>
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
+#include <lockd/detail/entry_points.h>
 #include <lockd/distributed_lock.h>
 #include <lockd/lock_request.h>
+#include <lockd/name_ref.h>
 #include <lockd/options.h>
 
 namespace lockd {
 
-namespace internal {
-class ShardCore;
-struct ShardHold;
-void RunShards(const std::shared_ptr<ShardCore>& core, boost::asio::cancellation_slot slot,
-               Completion<absl::Status> done);
-}  // namespace internal
-
 inline constexpr uint32_t kShardsMax = 16'384;
 
 // Returns the shard of a key: the CRC-32C of its bytes, modulo `shards`, which must be positive.
-[[nodiscard]] uint32_t ShardOf(internal::NameRef key, uint32_t shards);
+[[nodiscard]] uint32_t ShardOf(NameRef key, uint32_t shards);
 // Returns the name of a shard's lock, such as "orders/shards/17" for the prefix "orders/".
-[[nodiscard]] std::string ShardName(internal::NameRef prefix, uint32_t shard);
+[[nodiscard]] std::string ShardName(NameRef prefix, uint32_t shard);
 
 // A shard that this process was granted. Each copy keeps it from being released.
 class Shard {

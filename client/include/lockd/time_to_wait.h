@@ -12,16 +12,10 @@
 
 #include <chrono>
 
+#include <lockd/detail/waits.h>
 #include <lockd/options.h>
 
 namespace lockd {
-
-namespace internal {
-// Any duration converts to this type without overflow.
-using RoughDuration = std::chrono::duration<double>;
-// A wait of at least this length has no limit.
-inline constexpr std::chrono::hours kEndlessWait{24 * 365};
-}  // namespace internal
 
 template <typename Rep, typename Period>
 [[nodiscard]] std::chrono::milliseconds TimeToWait(std::chrono::duration<Rep, Period> wait) {

@@ -11,17 +11,10 @@
 #include <boost/asio/basic_waitable_timer.hpp>
 
 #include <lockd/boot_clock.h>
-#include <lockd/same_build.h>
+#include <lockd/detail/same_build.h>
+#include <lockd/detail/waits.h>
 
 namespace lockd {
-
-namespace internal {
-// Asio asks these how long it may sleep before it checks the timers again.
-struct TimerWaitTraits {
-  static BootClock::duration to_wait_duration(const BootClock::duration& wait);
-  static BootClock::duration to_wait_duration(const BootClock::time_point& until);
-};
-}  // namespace internal
 
 using Timer = boost::asio::basic_waitable_timer<BootClock, internal::TimerWaitTraits>;
 

@@ -44,7 +44,8 @@
 
 #include "absl/status/statusor.h"
 
-#include <lockd/completion.h>
+#include <lockd/detail/completion.h>
+#include <lockd/detail/entry_points.h>
 #include <lockd/options.h>
 #include <lockd/records.h>
 #include <lockd/time_to_wait.h>
@@ -61,13 +62,6 @@ struct WatchOptions {
   // If not zero, the cluster to which `after_index` belongs.
   ClusterId after_cluster_id{};
 };
-
-namespace internal {
-class WatchOwner;
-const CompletionContext& ContextOf(const WatchOwner& watch);
-void NextEvent(const std::shared_ptr<WatchOwner>& watch, std::chrono::milliseconds wait,
-               boost::asio::cancellation_slot slot, Completion<absl::StatusOr<LockEvent>> done);
-}  // namespace internal
 
 class BlockingWatch;
 

@@ -255,7 +255,7 @@ class CppMismatches(InFolder):
         self.assertEqual(set(re.findall(MISMATCH + r"(\w+)", linked.stdout)), set(settings), linked.stdout)
 
     def test_harmless_settings_link(self):
-        linked = self.link("#include <lockd/completion.h>", "-flto", "-DNDEBUG", "-D_GLIBCXX_ASSERTIONS",
+        linked = self.link("#include <lockd/detail/completion.h>", "-flto", "-DNDEBUG", "-D_GLIBCXX_ASSERTIONS",
                            "-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_SEPARATE_COMPILATION")
         self.assertEqual(linked.returncode, 0, linked.stdout)
         self.succeed("./a.out")
@@ -263,7 +263,7 @@ class CppMismatches(InFolder):
     def test_other_macros(self):
         macros = ("DISABLE_EPOLL", "DISABLE_THREADS", "ENABLE_HANDLER_TRACKING", "USE_TS_EXECUTOR_AS_DEFAULT",
                   "RECYCLING_ALLOCATOR_CACHE_SIZE=9")
-        linked = self.link("#include <lockd/completion.h>", "-D_GLIBCXX_DEBUG", *(f"-DBOOST_ASIO_{name}" for name in macros))
+        linked = self.link("#include <lockd/detail/completion.h>", "-D_GLIBCXX_DEBUG", *(f"-DBOOST_ASIO_{name}" for name in macros))
         self.expect_mismatches(linked, "standard_library_ABI", "Asio_backend", "Asio_thread_support",
                                "Asio_handler_tracking", "Asio_default_executor", "Asio_allocator_cache_size")
 
@@ -271,7 +271,7 @@ class CppMismatches(InFolder):
         self.write("boost/version.hpp", "#include_next <boost/version.hpp>\n#undef BOOST_VERSION\n#define BOOST_VERSION 108000")
         self.write("options.h", '#include "absl/base/config.h"\n#undef ABSL_LTS_RELEASE_VERSION\n')
         versions = [f"-I{OTHER_PREFIX}/include"] if OTHER_PREFIX else ["-I.", "-include", "options.h"]
-        linked = self.link("#include <lockd/completion.h>", "-D_GLIBCXX_USE_CXX11_ABI=0", *versions)
+        linked = self.link("#include <lockd/detail/completion.h>", "-D_GLIBCXX_USE_CXX11_ABI=0", *versions)
         self.expect_mismatches(linked, "Boost_version", "Abseil_version", "standard_library_ABI",
                                *(["protobuf_version"] if OTHER_PREFIX else []))
 

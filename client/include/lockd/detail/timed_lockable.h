@@ -1,30 +1,23 @@
 // TimedLockable is the base class that gives Lockable, SharedLockable, MultiLock and CachedLock
-// their timed try_lock functions. Programs do not use it directly.
+// their timed try_lock functions.
 //
 // Threading: any.
-#ifndef LOCKD_CLIENT_INCLUDE_LOCKD_TIMED_LOCKABLE_H_
-#define LOCKD_CLIENT_INCLUDE_LOCKD_TIMED_LOCKABLE_H_
+#ifndef LOCKD_CLIENT_INCLUDE_LOCKD_DETAIL_TIMED_LOCKABLE_H_
+#define LOCKD_CLIENT_INCLUDE_LOCKD_DETAIL_TIMED_LOCKABLE_H_
 
 #include <chrono>
 #include <concepts>
 #include <stop_token>
 #include <type_traits>
 
-#include "absl/status/status.h"
-
 #include <lockd/options.h>
 #include <lockd/outcomes.h>
 #include <lockd/time_to_wait.h>
 
-namespace lockd {
-
-// Returns why the calling thread last failed to lock a mutex, as AcquireResult::ToStatus() does. Like
-// errno, it is not reset by a success.
-[[nodiscard]] absl::Status LastLockError();
-
-}  // namespace lockd
-
 namespace lockd::internal {
+
+class CachedHold;
+class LockOwners;
 
 // Returns true while a FakeCluster exists.
 bool IsTimeSimulated();
@@ -80,4 +73,4 @@ class TimedLockable {
 
 }  // namespace lockd::internal
 
-#endif  // LOCKD_CLIENT_INCLUDE_LOCKD_TIMED_LOCKABLE_H_
+#endif  // LOCKD_CLIENT_INCLUDE_LOCKD_DETAIL_TIMED_LOCKABLE_H_

@@ -1,11 +1,9 @@
 // Starts the asynchronous calls, and converts their Asio completion handlers into functions that the
 // library calls with the result.
 //
-// Internal: used by the templates in the public headers.
-//
 // Threading: any.
-#ifndef LOCKD_CLIENT_INCLUDE_LOCKD_COMPLETION_H_
-#define LOCKD_CLIENT_INCLUDE_LOCKD_COMPLETION_H_
+#ifndef LOCKD_CLIENT_INCLUDE_LOCKD_DETAIL_COMPLETION_H_
+#define LOCKD_CLIENT_INCLUDE_LOCKD_DETAIL_COMPLETION_H_
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
@@ -27,7 +25,7 @@
 
 #include "absl/functional/any_invocable.h"
 
-#include <lockd/same_build.h>
+#include <lockd/detail/same_build.h>
 
 namespace lockd::internal {
 
@@ -205,4 +203,4 @@ auto Initiate(const CompletionContext& context, Start start, CompletionToken&& t
 
 }  // namespace lockd::internal
 
-#endif  // LOCKD_CLIENT_INCLUDE_LOCKD_COMPLETION_H_
+#endif  // LOCKD_CLIENT_INCLUDE_LOCKD_DETAIL_COMPLETION_H_

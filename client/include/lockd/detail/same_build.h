@@ -8,10 +8,8 @@
 // Settings with which programs are known to work may differ: the compiler, -fno-exceptions, and
 // Asio's macros for separate compilation, deprecated names, eventfd, timerfd, aligned allocation,
 // small-block recycling and buffer debugging.
-//
-// Internal: included by the public headers that use Asio.
-#ifndef LOCKD_CLIENT_INCLUDE_LOCKD_SAME_BUILD_H_
-#define LOCKD_CLIENT_INCLUDE_LOCKD_SAME_BUILD_H_
+#ifndef LOCKD_CLIENT_INCLUDE_LOCKD_DETAIL_SAME_BUILD_H_
+#define LOCKD_CLIENT_INCLUDE_LOCKD_DETAIL_SAME_BUILD_H_
 
 #include <boost/asio/io_context.hpp>
 #include <boost/version.hpp>
@@ -167,4 +165,4 @@ void lockd_and_the_program_must_be_built_with_the_same_Asio_namespace(boost::asi
 
 }  // namespace lockd::internal::build
 
-#endif  // LOCKD_CLIENT_INCLUDE_LOCKD_SAME_BUILD_H_
+#endif  // LOCKD_CLIENT_INCLUDE_LOCKD_DETAIL_SAME_BUILD_H_
