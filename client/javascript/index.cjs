@@ -629,6 +629,8 @@ var import_node_crypto2 = require("node:crypto");
 var import_promises2 = require("node:timers/promises");
 var WAITERS_MAX = 32;
 var BATCH = 8;
+var RENEWALS_MAX = 32;
+var STEPS_PER_TTL = 2e3;
 var TIMER_MS_MAX = 2 ** 31 - 1;
 var nextCycle = import_promises2.setImmediate;
 var paced = 0;
@@ -664,6 +666,23 @@ async function inTurn(cluster, { locks, name, mode, permits, of, wait_ms }, canc
     queue.delete(turn);
     if (queue.size === 0) cluster.queues.delete(key);
     admitFirstWaiters(queue);
+  }
+}
+async function renewInTurn(cluster, renew) {
+  cluster.renewals ??= { running: 0, lastTurn: Promise.resolve(), alarm: new Alarm() };
+  const { renewals } = cluster;
+  const step = cluster.ttl_ms / STEPS_PER_TTL;
+  const waited = stopwatch();
+  renewals.lastTurn = renewals.lastTurn.then(async () => {
+    while (renewals.running >= RENEWALS_MAX + waited() / step) await renewals.alarm.wait(step);
+    renewals.running++;
+  });
+  await renewals.lastTurn;
+  try {
+    return await renew();
+  } finally {
+    renewals.running--;
+    renewals.alarm.ring();
   }
 }
 
@@ -900,7 +919,8 @@ var Lease = class {
       const warning = setTimeout(() => {
         if (this.held()) onJeopardy?.();
       }, this.#left() / 2);
-      const renewal = await call(this.#cluster, "leases/renew", { lease }, this.#left(), this.signal).finally(() => clearTimeout(warning));
+      const renew = () => call(this.#cluster, "leases/renew", { lease }, this.#left(), this.signal);
+      const renewal = await renewInTurn(this.#cluster, renew).finally(() => clearTimeout(warning));
       if (this.held()) Object.assign(this.#grant, renewal);
     }
   }

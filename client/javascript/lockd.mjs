@@ -572,6 +572,7 @@ class Alarm {
  * @property {Promise<any[]>} [probe] the cluster id probe that is in flight
  * @property {number} [holds] the number of locks that the client holds
  * @property {Map<string, Set<AbortController>>} [queues] the waiters for each set of locks
+ * @property {{running: number, lastTurn: Promise<void>, alarm: Alarm}} [renewals] those in flight, and the queue of the others
  */
 
 /** @typedef {Settings & State} Cluster */
@@ -580,10 +581,12 @@ class Alarm {
 /** @typedef {{wait_ms?: number, [member: string]: unknown}} LockRequest the members of an acquire in the HTTP API */
 
 // ==== core/crowds.mjs ====
-// Holds back a crowd of acquires, so that the renewals of holders stay on time.
+// Holds back a crowd of acquires or renewals, so that the renewals of holders stay on time.
 
 const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds would leave no time for the holder's renewals.
 const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
+const RENEWALS_MAX = 32; // in flight. Each needs a connection, and hundreds of TLS handshakes at once can outlast the leases.
+const STEPS_PER_TTL = 2000; // A renewal may exceed that limit by one for each step that it has waited, because a distant cluster needs more.
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 const nextCycle = setImmediate; // A test may replace it later, and a fake that never fires would stop every acquire.
@@ -629,6 +632,28 @@ async function inTurn(cluster, {locks, name, mode, permits, of, wait_ms}, cancel
     queue.delete(turn);
     if (queue.size === 0) cluster.queues.delete(key);
     admitFirstWaiters(queue);
+  }
+}
+
+/**
+ * Runs `renew` after the earlier renewals have started, and when few enough of them are in flight.
+ * @type {<T>(cluster: Cluster, renew: () => Promise<T>) => Promise<T>}
+ */
+async function renewInTurn(cluster, renew) {
+  cluster.renewals ??= {running: 0, lastTurn: Promise.resolve(), alarm: new Alarm()};
+  const {renewals} = cluster;
+  const step = cluster.ttl_ms / STEPS_PER_TTL;
+  const waited = stopwatch();
+  renewals.lastTurn = renewals.lastTurn.then(async () => {
+    while (renewals.running >= RENEWALS_MAX + waited() / step) await renewals.alarm.wait(step);
+    renewals.running++;
+  });
+  await renewals.lastTurn;
+  try {
+    return await renew();
+  } finally {
+    renewals.running--;
+    renewals.alarm.ring();
   }
 }
 
@@ -984,7 +1009,8 @@ class Lease {
       const warning = setTimeout(() => {
         if (this.held()) onJeopardy?.();
       }, this.#left() / 2);
-      const renewal = await call(this.#cluster, "leases/renew", {lease}, this.#left(), this.signal).finally(() => clearTimeout(warning));
+      const renew = () => call(this.#cluster, "leases/renew", {lease}, this.#left(), this.signal);
+      const renewal = await renewInTurn(this.#cluster, renew).finally(() => clearTimeout(warning));
       if (this.held()) Object.assign(this.#grant, renewal);
     }
   }

@@ -1,5 +1,6 @@
 // The object that all modules share. It is a plain object, because a user of lockd.mjs writes it as a literal.
 
+/** @import {Alarm} from "./clock.mjs" */
 /** @import {Send} from "./transport.mjs" */
 
 /**
@@ -28,6 +29,7 @@
  * @property {Promise<any[]>} [probe] the cluster id probe that is in flight
  * @property {number} [holds] the number of locks that the client holds
  * @property {Map<string, Set<AbortController>>} [queues] the waiters for each set of locks
+ * @property {{running: number, lastTurn: Promise<void>, alarm: Alarm}} [renewals] those in flight, and the queue of the others
  */
 
 /** @typedef {Settings & State} Cluster */

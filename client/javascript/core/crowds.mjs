@@ -1,11 +1,13 @@
-// Holds back a crowd of acquires, so that the renewals of holders stay on time.
+// Holds back a crowd of acquires or renewals, so that the renewals of holders stay on time.
 import {setImmediate} from "node:timers/promises";
-import {pause} from "./clock.mjs";
+import {Alarm, pause, stopwatch} from "./clock.mjs";
 
 /** @import {Cluster, LockRequest} from "./cluster.mjs" */
 
 const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds would leave no time for the holder's renewals.
 const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
+const RENEWALS_MAX = 32; // in flight. Each needs a connection, and hundreds of TLS handshakes at once can outlast the leases.
+const STEPS_PER_TTL = 2000; // A renewal may exceed that limit by one for each step that it has waited, because a distant cluster needs more.
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 const nextCycle = setImmediate; // A test may replace it later, and a fake that never fires would stop every acquire.
@@ -51,5 +53,27 @@ export async function inTurn(cluster, {locks, name, mode, permits, of, wait_ms},
     queue.delete(turn);
     if (queue.size === 0) cluster.queues.delete(key);
     admitFirstWaiters(queue);
+  }
+}
+
+/**
+ * Runs `renew` after the earlier renewals have started, and when few enough of them are in flight.
+ * @type {<T>(cluster: Cluster, renew: () => Promise<T>) => Promise<T>}
+ */
+export async function renewInTurn(cluster, renew) {
+  cluster.renewals ??= {running: 0, lastTurn: Promise.resolve(), alarm: new Alarm()};
+  const {renewals} = cluster;
+  const step = cluster.ttl_ms / STEPS_PER_TTL;
+  const waited = stopwatch();
+  renewals.lastTurn = renewals.lastTurn.then(async () => {
+    while (renewals.running >= RENEWALS_MAX + waited() / step) await renewals.alarm.wait(step);
+    renewals.running++;
+  });
+  await renewals.lastTurn;
+  try {
+    return await renew();
+  } finally {
+    renewals.running--;
+    renewals.alarm.ring();
   }
 }

@@ -2,7 +2,7 @@
 import {acquire, usableTime} from "./acquire.mjs";
 import {call} from "./call.mjs";
 import {Alarm, pause, stopwatch} from "./clock.mjs";
-import {inTurn} from "./crowds.mjs";
+import {inTurn, renewInTurn} from "./crowds.mjs";
 import {failure, outage, refusePasswords, withoutPassword} from "./errors.mjs";
 import {RELEASE_MS, giveBack} from "./release.mjs";
 import {CONFIRM_MS} from "./schedule.mjs";
@@ -135,7 +135,8 @@ class Lease {
       const warning = setTimeout(() => {
         if (this.held()) onJeopardy?.();
       }, this.#left() / 2);
-      const renewal = await call(this.#cluster, "leases/renew", {lease}, this.#left(), this.signal).finally(() => clearTimeout(warning));
+      const renew = () => call(this.#cluster, "leases/renew", {lease}, this.#left(), this.signal);
+      const renewal = await renewInTurn(this.#cluster, renew).finally(() => clearTimeout(warning));
       if (this.held()) Object.assign(this.#grant, renewal);
     }
   }

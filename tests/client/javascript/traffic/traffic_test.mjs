@@ -41,3 +41,38 @@ for (const [name, situation] of Object.entries(SITUATIONS)) {
     assert.equal(recording, readFileSync(path, "utf8"));
   });
 }
+
+/**
+ * Holds 1,000 locks whose renewals are due together, and returns the most that were in flight. Each needs a connection.
+ * @type {(renewalMs: (now: number) => number) => Promise<number>}
+ */
+async function peakOfRenewals(renewalMs) {
+  const counts = {running: 0, peak: 0};
+  const recording = await play({
+    nodes: "abc",
+    script: ({path, now}) => path === "leases/renew" && {after: renewalMs(now)},
+    settings: (recorder) => ({
+      async send(/** @type {string} */ url, /** @type {RequestInit} */ init) {
+        const isRenewal = Number(url.endsWith("/renew"));
+        counts.running += isRenewal;
+        counts.peak = Math.max(counts.peak, counts.running);
+        return recorder.send(url, init).finally(() => (counts.running -= isRenewal));
+      },
+    }),
+    program: (work) => Promise.all(Array.from({length: 1000}, (_, index) => work({name: `x/${index}`}, 12_000))),
+  });
+  assert.doesNotMatch(recording, /loses|throws/);
+  assert.match(recording, /returns/);
+  return counts.peak;
+}
+
+test("renewals that are due together share a few connections", async () => {
+  const peak = await peakOfRenewals(() => 5);
+  assert(peak < 100, `${peak} renewals were in flight`);
+});
+
+test("the renewals of a distant cluster get as many connections as they need", async () => {
+  assert(await peakOfRenewals(() => 450) > 200);
+});
+
+test("renewals that wait for their turn survive a silence of 3 s", () => peakOfRenewals((now) => (now < 5500 ? 3_600_000 : 5)).then(() => {}));
