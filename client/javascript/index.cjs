@@ -630,7 +630,6 @@ var import_promises2 = require("node:timers/promises");
 var WAITERS_MAX = 32;
 var BATCH = 8;
 var RENEWALS_MAX = 32;
-var STEPS_PER_TTL = 2e3;
 var TIMER_MS_MAX = 2 ** 31 - 1;
 var nextCycle = import_promises2.setImmediate;
 var paced = 0;
@@ -671,10 +670,10 @@ async function inTurn(cluster, { locks, name, mode, permits, of, wait_ms }, canc
 async function renewInTurn(cluster, renew) {
   cluster.renewals ??= { running: 0, lastTurn: Promise.resolve(), alarm: new Alarm() };
   const { renewals } = cluster;
-  const step = cluster.ttl_ms / STEPS_PER_TTL;
   const waited = stopwatch();
+  const patience = () => cluster.ttl_ms / 4 - waited();
   renewals.lastTurn = renewals.lastTurn.then(async () => {
-    while (renewals.running >= RENEWALS_MAX + waited() / step) await renewals.alarm.wait(step);
+    while (renewals.running >= RENEWALS_MAX && patience() > 0) await renewals.alarm.wait(patience());
     renewals.running++;
   });
   await renewals.lastTurn;

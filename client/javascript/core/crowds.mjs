@@ -7,7 +7,6 @@ import {Alarm, pause, stopwatch} from "./clock.mjs";
 const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds would leave no time for the holder's renewals.
 const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
 const RENEWALS_MAX = 32; // in flight. Each needs a connection, and hundreds of TLS handshakes at once can outlast the leases.
-const STEPS_PER_TTL = 2000; // A renewal may exceed that limit by one for each step that it has waited, because a distant cluster needs more.
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 const nextCycle = setImmediate; // A test may replace it later, and a fake that never fires would stop every acquire.
@@ -57,16 +56,16 @@ export async function inTurn(cluster, {locks, name, mode, permits, of, wait_ms},
 }
 
 /**
- * Runs `renew` after the earlier renewals have started, and when few enough of them are in flight.
+ * Runs `renew` when few enough earlier renewals are in flight. A distant cluster may need more, so it waits at most a quarter of the TTL.
  * @type {<T>(cluster: Cluster, renew: () => Promise<T>) => Promise<T>}
  */
 export async function renewInTurn(cluster, renew) {
   cluster.renewals ??= {running: 0, lastTurn: Promise.resolve(), alarm: new Alarm()};
   const {renewals} = cluster;
-  const step = cluster.ttl_ms / STEPS_PER_TTL;
   const waited = stopwatch();
+  const patience = () => cluster.ttl_ms / 4 - waited();
   renewals.lastTurn = renewals.lastTurn.then(async () => {
-    while (renewals.running >= RENEWALS_MAX + waited() / step) await renewals.alarm.wait(step);
+    while (renewals.running >= RENEWALS_MAX && patience() > 0) await renewals.alarm.wait(patience());
     renewals.running++;
   });
   await renewals.lastTurn;
