@@ -125,7 +125,7 @@ class AdminCalls : public internal::ClientBase {
   // void(absl::StatusOr<ChangeMembersRecord>). Adds, removes or promotes a member, or updates its
   // address, and completes when the change is committed. If the reply is lost, the client repeats
   // the request: an add then completes with kDone and the same id, and a removal with
-  // kNoSuchMember. After Unavailable, repeat the call or list the members.
+  // kNoSuchMember. After Unavailable, repeat the call.
   template <typename CompletionToken = internal::DefaultToken>
   auto ChangeMembers(MemberChange change, ReadOptions options = {}, CompletionToken&& token = {}) {
     return InitiateCall<internal::ChangeMembersCall, absl::StatusOr<ChangeMembersRecord>>(
@@ -161,8 +161,9 @@ class AdminCalls : public internal::ClientBase {
 
   // Makes the downloaded content durable, for example with fsync and rename. It runs like the sink.
   using SnapshotCommit = absl::AnyInvocable<absl::Status()>;
-  // void(absl::Status). Makes a backup that the node's metrics count: does what ReadSnapshot does,
-  // calls `commit`, and confirms its success to the node. If the call fails although `commit` has
+  // void(absl::Status). Makes a backup that the node's metrics count. Pass the record from
+  // TakeSnapshot. It does what ReadSnapshot does, calls `commit`, and confirms its success to the
+  // node. If the call fails although `commit` has
   // succeeded, the backup is saved but may not be counted.
   template <typename CompletionToken = internal::DefaultToken>
   auto SaveSnapshot(std::string endpoint, SnapshotRecord snapshot, SnapshotSink sink,

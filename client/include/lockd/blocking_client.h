@@ -2,11 +2,11 @@
 // keep-alives and detects losses, so the program may compute or block for any length of time.
 //
 //   lockd::BlockingClient client;
-//   lockd::AcquireResult result = client.Acquire("resource1", 5s);
+//   lockd::AcquireResult result = client.Acquire("resource1", {.wait = 5s});
 //   if (!result) return result.ToStatus();
 //   storage.Write(data, result.lock.token());        // the result's destructor releases the lock
 //
-// Each function is the blocking form of the function of Client (client.h) with the same name.
+// Client (client.h) has the asynchronous forms of these calls, and describes them in full.
 //
 // Threading: any.
 #ifndef LOCKD_CLIENT_INCLUDE_LOCKD_BLOCKING_CLIENT_H_
@@ -39,13 +39,15 @@ namespace lockd {
 
 class BlockingClient {
  public:
-  // Throws std::system_error if the process cannot start three more threads.
+  // Without `options.endpoints`, it reads LOCKD_ENDPOINTS. Throws std::system_error if the process
+  // cannot start three more threads.
   explicit BlockingClient(ClientOptions options = {});
 
   // ---- Locking
 
-  // Acquires the lock, and returns it in the result. Without `options.wait`, it waits until the lock
-  // is free. After a stop request, it returns kCancelled and leaves nothing held or queued.
+  // Acquires the lock. The result holds it until `result.lock` is destroyed or reset. Without
+  // `options.wait`, it waits until the lock is free, unless the client has never reached the cluster.
+  // After a stop request, it returns kCancelled and leaves nothing held or queued.
   //
   // It blocks for at most `options.wait`, plus 0.5 s each for the replies to the open of the session
   // and to the request. With kTry, each of those may take the operation timeout. The session stays
@@ -132,6 +134,7 @@ class BlockingClient {
                                                            ReadOptions options,
                                                            const std::stop_token& stop);
 
+  // Revokes another client's hold. To release your own, destroy or reset its DistributedLock.
   [[nodiscard]] absl::StatusOr<UnlockRecord> Unlock(std::string name, UnlockOptions options = {}) {
     return UnlockOrStop(std::move(name), std::move(options), {});
   }
@@ -157,8 +160,8 @@ class BlockingClient {
   // stderr. An exception from a stop callback ends the process, as the C++ standard specifies.
   //
   // Outside a callback, a blocking call returns only after the callbacks of earlier results have
-  // finished. Because a callback may block, this wait ends after 0.5 s, or after 5 s for Close. The
-  // time counts from the start of the running callback if that was earlier.
+  // finished. Because a callback may block, this wait ends after 0.5 s, or after 5 s for
+  // BlockingSession::Close. The time counts from the start of the running callback if that was earlier.
   [[nodiscard]] Client& async();
 
   [[nodiscard]] const std::vector<std::string>& endpoints() const;

@@ -23,10 +23,12 @@
 //
 // The last argument of each call is an Asio completion token. The default is asio::deferred, so a call
 // without one starts only when it is awaited. Close, Release and ReleaseUnused have no default.
+// A call's comment begins with its completion signature: void(R) means that co_await returns an R.
 //
 // Every call supports cancellation of any type, and then completes with Cancelled unless it has
 // already finished. The first call of a client with several endpoints may take 0.5 s to notice a
-// cancellation. Any call fails with FailedPrecondition if the endpoints belong to several clusters.
+// cancellation. If the endpoints belong to several clusters, Acquire returns kInvalid, and other
+// calls fail with FailedPrecondition.
 //
 // The execution context must outlive the client and everything that comes from it. Any number of
 // threads may run it. Unless the executor is a strand, handlers and stop callbacks then run
@@ -137,7 +139,7 @@ class Client : public AdminCalls {
     return Initiate<absl::StatusOr<Session>>(
         &internal::StartOpen, std::forward<CompletionToken>(token), std::move(options));
   }
-  // These options are no default argument, which g++ 12 would destroy twice in a co_await (session.h).
+  // Takes the default options. (g++ 12 would destroy a default argument twice in a co_await.)
   template <internal::TokenInPlaceOf<SessionOptions> CompletionToken = internal::DefaultToken>
   auto OpenSession(CompletionToken&& token = {}) {
     return OpenSession(SessionOptions(), std::forward<CompletionToken>(token));
