@@ -92,15 +92,12 @@ std::string DelayAdvice(const Config& config, const state::LockDatabase& databas
       database.last_number(), "\n\n");
 }
 
-// About the clients whose locks the delay may not cover.
+// Below level 7, a backup knows only the TTLs of its own sessions, and the new cluster may have a
+// node that keeps it from delaying all names.
 std::string WaitAdvice(const Config& config, const state::LockDatabase& database) {
-  if (config.feature_level_max < 7) {
-    return "Before that, let the longest TTL of your clients pass since the old cluster stopped: "
-           "locks\nthat were granted after the backup may still be in use.\n";
-  }
-  if (database.feature_level() >= 7) return "";
-  return "This backup knows only the TTLs of its own sessions. If other clients use a longer one,\n"
-         "first let the longest TTL of your clients pass since the old cluster stopped.\n";
+  if (config.feature_level_max >= 7 && database.feature_level() >= 7) return "";
+  return "Before that, let the longest TTL of your clients pass since the old cluster stopped: "
+         "locks\nthat were granted after the backup may still be in use.\n";
 }
 
 // The owner of the parent is probably the node's user, who cannot read what root has written.

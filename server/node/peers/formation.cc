@@ -179,7 +179,8 @@ Verdict Formation::Judge(const PeerClaim& claim) const {
     return WrongCluster(absl::StrCat(
         "node ", claim.node_id, " was made from ", Name(claim.restored_from), ", node ", self_,
         " from ", Name(restored_from_),
-        ": to restore a cluster, run lockd restore with the same file for each of its nodes"));
+        ": to restore a cluster, run lockd restore with the same file and version of lockd for "
+        "each of its nodes"));
   }
   if (claim.node_id == self_) {
     return WrongIdentity(absl::StrCat("node ", self_, " is this node's own id"));

@@ -137,7 +137,7 @@ TEST_F(RefoundingTest, AFounderOfAnotherBackupIsRefused) {
   env_.StartAll();
   env_.RunFor(5'000);
   EXPECT_EQ(env_.leader(), 0);
-  EXPECT_TRUE(env_.Noted(3, "with the same file"));
+  EXPECT_TRUE(env_.Noted(3, "with the same file and version"));
 }
 
 TEST_F(RefoundingTest, AFounderWithoutTheBackupIsRefused) {

@@ -70,7 +70,8 @@ TEST_F(RestoreTest, MakesADirectoryThatStartsWithTheState) {
   ASSERT_TRUE(report.ok()) << report.status();
   EXPECT_THAT(*report, HasSubstr("4 held locks"));
   EXPECT_THAT(*report, HasSubstr("1=a:1,2=b:1"));
-  EXPECT_THAT(*report, HasSubstr("let the longest TTL of your clients pass"));
+  // Another node may run 0.8.0, so the wait has no condition.
+  EXPECT_THAT(*report, HasSubstr("Before that, let the longest TTL of your clients pass"));
   // The longest TTL, whatever else is due before.
   EXPECT_THAT(*report, HasSubstr("No lock can be acquired for 102s after"));
 
