@@ -36,8 +36,8 @@ type Job func(ctx context.Context, lock *Lock, period string) error
 // Once waits for the lock and calls job, unless a replica has already done the period. It reports
 // whether it has called job. The error is nil only if the period is done.
 //
-// If job was called, an error is the job's own, or matches ErrLost if the lock was lost or the
-// marker could not be written. Otherwise it matches ErrBusy if another run outlasts the wait, or
+// If job was called, an error is the job's own, or matches ErrLost if the lock or an outer one was
+// lost, or the marker could not be written. Otherwise it matches ErrBusy if another run outlasts the wait, or
 // ErrTooLate, or is another error of Lock.
 //
 // With Every, a call just before a period sleeps until its start, and belongs to it.
@@ -115,6 +115,9 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 		return true, lock.addLoss(err)
 	}
 	if err = lock.Err(); err == nil {
+		err = firstLoss(lock.outer) // That has cancelled the job too, and its own lock did not say so.
+	}
+	if err == nil {
 		hasFailed = false
 		err = c.mark(Detach(ctx), lock, marker, period.Keep) // The work is done, even if ctx has ended.
 	}

@@ -140,6 +140,25 @@ func TestOnceReportsARunWithoutAMarker(t *testing.T) {
 	expectOnce(t, startOnce(node.client, testPeriod, succeed), false, ErrUnavailable) // The probe fails.
 }
 
+func TestOnceDoesNotMarkAJobThatTheLossOfAnOuterLockHasStopped(t *testing.T) {
+	t.Parallel()
+	client := newCluster(t, 1).client()
+	outer := hold(t, client, "outer")
+	_, err := client.Once(outer.Context(), "job", testPeriod, func(ctx context.Context, lock *Lock, _ string) error {
+		client.mu.Lock()
+		client.session.onMarks(&pb.HoldMarks{RevokedAcquireIds: []uint64{outer.acquire.id}})
+		client.mu.Unlock()
+		<-ctx.Done()
+		return lock.Err()
+	})
+	expect(t, err, ErrLost)
+	ran, err := client.Once(background, "job", testPeriod, func(context.Context, *Lock, string) error { return nil })
+	if expect(t, err); !ran {
+		t.Error("the period was marked as done")
+	}
+	expect(t, outer.Unlock(), ErrLost)
+}
+
 func TestOnceDoesNotRunAfterALongWait(t *testing.T) {
 	t.Parallel()
 	node := newFakeNode(t, usual)
