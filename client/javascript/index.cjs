@@ -1362,6 +1362,10 @@ var WHY_BUSY = "it is held or delayed, or an earlier request waits for it; see l
 var guards = new import_node_async_hooks.AsyncLocalStorage();
 var detach = (work) => guards.run([], work);
 var show = (claims) => claims.map(({ name }) => JSON.stringify(unescapeText(name))).join(", ");
+function isDeadlockIfBusy(a, b) {
+  const modes = [a, b].map((claim) => claim.mode ?? (claim.of ? "permits" : "exclusive"));
+  return a.name === b.name && (modes.includes("exclusive") || modes[0] === modes[1] && !a.of);
+}
 var isHolding = ({ state }) => state === "held" || state === "revoked";
 var toHolder = ({ owner_id, value, token, mode, permits, of, timestamp }) => ({ owner: unescapeText(owner_id), value: unescapeText(value ?? ""), token, mode, permits: permits ?? 0, of: of ?? 0, since: new Date(timestamp) });
 var Client = class {
@@ -1414,7 +1418,7 @@ var Client = class {
     const request = toRequest(names, options);
     checkUnicode("the owner", this.#owner);
     const own = (guards.getStore() ?? []).flatMap((lock) => this.#holds.get(lock) ?? []);
-    const repeated = request.locks.filter((a) => own.some((b) => a.name === b.name && !(a.of && b.of)));
+    const repeated = request.locks.filter((a) => own.some((b) => isDeadlockIfBusy(a, b)));
     if (request.wait_ms !== -1 || repeated.length === 0) return this.#acquire(request, options);
     try {
       if (repeated.length === request.locks.length) return await this.#acquire({ ...request, wait_ms: 0 }, options);

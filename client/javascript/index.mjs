@@ -21,6 +21,15 @@ export const detach = (work) => guards.run([], work);
 /** @type {(claims: api.Claim[]) => string} */
 const show = (claims) => claims.map(({name}) => JSON.stringify(unescapeText(name))).join(", ");
 
+/**
+ * Whatever blocks a second hold in the same mode also waits for the first. Another mode, or more permits, may only wait for a rival.
+ * @type {(a: api.Claim, b: api.Claim) => boolean}
+ */
+function isDeadlockIfBusy(a, b) {
+  const modes = [a, b].map((claim) => claim.mode ?? (claim.of ? "permits" : "exclusive"));
+  return a.name === b.name && (modes.includes("exclusive") || (modes[0] === modes[1] && !a.of));
+}
+
 /** @type {(record: any) => boolean} */
 const isHolding = ({state}) => state === "held" || state === "revoked";
 
@@ -69,8 +78,7 @@ export class Client {
     const request = toRequest(names, options);
     checkUnicode("the owner", this.#owner);
     const own = (guards.getStore() ?? []).flatMap((lock) => this.#holds.get(lock) ?? []);
-    // More permits of a semaphore can come from its other holders.
-    const repeated = request.locks.filter((a) => own.some((b) => a.name === b.name && !(a.of && b.of)));
+    const repeated = request.locks.filter((a) => own.some((b) => isDeadlockIfBusy(a, b)));
     if (request.wait_ms !== -1 || repeated.length === 0) return this.#acquire(request, options);
 
     // These names are only tried. Even a second reader could otherwise queue behind a writer that waits for this task.

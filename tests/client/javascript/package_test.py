@@ -150,6 +150,18 @@ class Package(SharedClusterTest):
               });
             }""")
 
+    def test_a_nested_request_in_another_mode_waits_for_a_rival(self) -> None:
+        self.run_program("""
+            const cases = [["shared", "update", "update"], ["intent-shared", "shared", "intent-exclusive"],
+                           ["intent-shared", "intent-exclusive", "shared"]];
+            for (const [outer, inner, other] of cases) {
+              const rival = await client.lock(name, {mode: other});
+              await client.withLock(name, () => Promise.all([client.withLock(name, () => {}, {mode: inner}), (async () => {
+                while ((await client.get(name)).waiters === 0);
+                await rival.release();
+              })()]), {mode: outer});
+            }""")
+
     def test_endpoints_are_compared_unless_they_are_dead_or_name_no_cluster(self):
         self.run_program(f"""
             const [own, other, dead] = {[f"http://{it}" for it in (self.cluster.apis[0], Cluster(self, 1).apis[0], free_address(self))]};
