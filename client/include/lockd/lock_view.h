@@ -70,8 +70,8 @@ struct HolderChange {
 struct LockViewOptions {
   std::string prefix{};  // if empty, the view has all locks
   // Receives each change of the table, starting with a kAdded for each hold of the first state. The
-  // table may be ahead of it. The calls run in order and one at a time, where the client's
-  // completion handlers run by default. They must not throw.
+  // table may be ahead of it, and changes queue without a limit while it is busy. The calls run in
+  // order and one at a time, where the client's completion handlers run by default. They must not throw.
   std::function<void(const HolderChange& change)> on_change{};
 };
 
