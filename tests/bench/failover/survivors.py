@@ -1,7 +1,7 @@
 #!/usr/bin/python3 -B
 """Counts the jobs that keep their locks through a failure, in lockd and etcd. Run it as root, with unshare --net.
 
-Each job is a process with one lock, mutual TLS and a TTL of 10 s. It survives if it still runs 13 s after the failure, and the
+Each job is a process with one lock and mutual TLS. It survives if it still runs a TTL and 3 s after the failure, and the
 cluster still lists its first token or key. The servers have real-time priority, because real ones do not share their
 processors with the jobs. If the machine is hardly idle before the failure, the crowd is too large for it.
 """
@@ -62,8 +62,8 @@ def firewall(hook: str, rule: str) -> Iterator[None]:
 
 
 class Service(abc.ABC):
-    def __init__(self, programs: Path, stack: contextlib.ExitStack) -> None:
-        self.programs, self.stack = programs, stack
+    def __init__(self, programs: Path, stack: contextlib.ExitStack, ttl: int = TTL) -> None:
+        self.programs, self.stack, self.ttl = programs, stack, ttl
         self.nodes: dict[str, Process] = {}
 
     @abc.abstractmethod
@@ -110,7 +110,8 @@ class Lockd(Service):
                 "--key=admin.key"]
 
     def job(self, name: str) -> list[str]:
-        return [*self.tool(self.job_endpoints), "lock", name, "--", "sh", "-c", "echo $LOCKD_TOKEN; exec cat"]
+        times = [] if self.ttl == TTL else [f"--ttl={self.ttl}s", f"--grace={self.ttl}s"]
+        return [*self.tool(self.job_endpoints), "lock", name, *times, "--", "sh", "-c", "echo $LOCKD_TOKEN; exec cat"]
 
     def held(self) -> set[str]:
         return {str(lock["token"]) for lock in self.ask("list", "--json")}
@@ -124,8 +125,8 @@ class BalancedLockd(Lockd):
 
     job_endpoints = BALANCER
 
-    def __init__(self, programs: Path, stack: contextlib.ExitStack) -> None:
-        super().__init__(programs, stack)
+    def __init__(self, programs: Path, stack: contextlib.ExitStack, ttl: int = TTL) -> None:
+        super().__init__(programs, stack, ttl)
         example = (ROOT / "tools/package/examples/haproxy-tcp.cfg").read_text()
         example = example.replace("maxconn 16000", "maxconn 8000")  # A container may allow only 20,000 open files.
         Path("haproxy.cfg").write_text(example.replace("0.0.0.0", BALANCER))
@@ -148,7 +149,7 @@ class Etcd(Service):
                 "--cacert=authority.crt", "--cert=admin.crt", "--key=admin.key"]
 
     def job(self, name: str) -> list[str]:
-        return [*self.tool(), "lock", f"--ttl={TTL}", name]  # With a command, etcdctl would not notice a loss.
+        return [*self.tool(), "lock", f"--ttl={self.ttl}", name]  # With a command, etcdctl would not notice a loss.
 
     def held(self) -> set[str]:
         return {base64.b64decode(pair["key"]).decode() for pair in self.ask("get", "--prefix", "job", "-w", "json").get("kvs", [])}
@@ -205,7 +206,7 @@ def measure(service: Service, failure: str, count: int) -> str:
     time.sleep(SETTLING)
     idle, before = idle_share(1), survivors()
     cause(failure, service)
-    time.sleep(TTL + 3)
+    time.sleep(service.ttl + 3)
     return f"{survivors()} of {before} survive; the machine was {idle:.0%} idle"
 
 
@@ -215,6 +216,7 @@ def main() -> None:
     parser.add_argument("--service", action="append", choices=SERVICES, help="default: all")
     parser.add_argument("--failure", action="append", choices=FAILURES, help="default: all")
     parser.add_argument("--jobs", type=int, default=800, help="default: 800")
+    parser.add_argument("--ttl", type=int, default=TTL, help=f"in seconds; it also sets lockd's grace period (default: {TTL})")
     arguments = parser.parse_args()
     require_own_network()
     os.environ["OPENSSL_CONF"] = os.devnull  # The machine's own settings can prefer a slower key exchange.
@@ -226,7 +228,8 @@ def main() -> None:
             with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder), contextlib.ExitStack() as stack:
                 subprocess.run([arguments.bin / "lockd", "certificates", ".", "--hosts", ",".join((*HOSTS, BALANCER)),
                                 "--clients", "admin"], check=True, stdout=subprocess.DEVNULL)
-                print(f"{name}, {failure}: {measure(SERVICES[name](arguments.bin, stack), failure, arguments.jobs)}", flush=True)
+                service = SERVICES[name](arguments.bin, stack, arguments.ttl)
+                print(f"{name}, {failure}: {measure(service, failure, arguments.jobs)}", flush=True)
 
 
 if __name__ == "__main__":
