@@ -58,7 +58,7 @@ class Dispatcher(unittest.TestCase):
               response.writeHead(403, {Connection: "close"}).end(JSON.stringify({message: headers.authorization})));
             await once(echo.listen(0, "127.0.0.1").unref(), "listening");
             const origin = `http://127.0.0.1:${echo.address().port}`;
-            const toEcho = {dispatch: (request, handler) => dispatcher.dispatch({...request, origin}, handler)};
+            const toEcho = {dispatch: assert.fail, request: (request) => dispatcher.request({...request, origin})};
             const other = new Client({...options, dispatcher: toEcho, accessToken: "x", log() {}});
             await assert.rejects(other.leader(name), {message: "Bearer x"});""")
 
