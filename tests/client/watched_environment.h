@@ -45,7 +45,7 @@ class WatchedEnvironment final : public client::Environment {
   };
   struct Dialled {
     std::shared_ptr<Tap> tap;
-    client::Strand loop;
+    std::weak_ptr<client::Strand> loop;  // The wire owns it, so it does not outlive its context.
   };
 
   explicit WatchedEnvironment(Rewrite rewrite = nullptr) : rewrite_(rewrite) { Set(this); }
@@ -61,7 +61,8 @@ class WatchedEnvironment final : public client::Environment {
     return open;
   }
   static void Break(const Dialled& one) {
-    boost::asio::post(one.loop, [to = one.tap] { to->OnWireClosed("broken"); });
+    if (const auto loop = one.loop.lock())
+      boost::asio::post(*loop, [to = one.tap] { to->OnWireClosed("broken"); });
   }
 
  private:
@@ -72,6 +73,7 @@ class WatchedEnvironment final : public client::Environment {
     }
 
     std::shared_ptr<Tap> tap = std::make_shared<Tap>();
+    std::shared_ptr<client::Strand> loop;
     std::unique_ptr<client::Wire> inner;
   };
 
@@ -88,7 +90,8 @@ class WatchedEnvironment final : public client::Environment {
     wire->tap->listener = std::move(listener);
     wire->tap->rewrite = rewrite_;
     wire->inner = inner_.Dial(address, loop, wire->tap);
-    dialled_.push_back({wire->tap, loop});
+    wire->loop = std::make_shared<client::Strand>(loop);
+    dialled_.push_back({wire->tap, wire->loop});
     return wire;
   }
   void CheckTimersAt(LocalTime at) override { inner_.CheckTimersAt(at); }

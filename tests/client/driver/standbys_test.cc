@@ -53,7 +53,7 @@ class StandbysTest : public ::testing::Test {
 
   testing::FakeCluster cluster_{3};
   boost::asio::io_context context_;
-  WatchedEnvironment environment_;  // it has strands of the context
+  WatchedEnvironment environment_;
   std::optional<Client> client_;
   absl::StatusOr<Session> session_;
   AcquireResult held_;
