@@ -195,10 +195,7 @@ CommandResult LockDatabase::Dispatch(const OpenAndAcquire& command) {
 
 // A Refound is a Bootstrap that also moves the counter forward, and begins the RestoreDelay.
 CommandResult LockDatabase::Dispatch(const Refound& command) {
-  if (command.numbers_from <= tables_.last_number ||
-      command.bootstrap.feature_level < feature_level()) {
-    return Refused(Refusal::kInvalid);
-  }
+  if (command.numbers_from <= tables_.last_number) return Refused(Refusal::kInvalid);
   CommandResult result = ApplyToCluster(command.bootstrap);
   if (result.refusal != Refusal::kNone) return result;
   if (RestoreDelay& delay = tables_.restore_delay; delay.longest_ttl_ms > 0) {

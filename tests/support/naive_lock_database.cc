@@ -505,6 +505,7 @@ CommandResult NaiveLockDatabase::Do(const OpenAndAcquire& command) {
 
 CommandResult NaiveLockDatabase::Do(const Bootstrap& command) {
   if (!cluster_id_.is_zero()) return Refused(Refusal::kInvalid);
+  if (command.feature_level < feature_level_) return Refused(Refusal::kInvalid);
   cluster_id_ = command.cluster_id;
   feature_level_ = command.feature_level;
   NoteTtls();

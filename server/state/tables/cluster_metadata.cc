@@ -42,7 +42,7 @@ absl::Status ClusterMetadata::CheckChange(const ChangeMembers& change) const {
 }
 
 CommandResult ClusterMetadata::Apply(const Bootstrap& command) {
-  if (!id_.is_zero()) return Refused(Refusal::kInvalid);
+  if (!id_.is_zero() || command.feature_level < feature_level_) return Refused(Refusal::kInvalid);
   CheckLevelIsKnown(command.feature_level);
   id_ = command.cluster_id;
   feature_level_ = command.feature_level;

@@ -28,6 +28,13 @@ TEST(Bootstrap, TakesEffectOnce) {
   EXPECT_THAT(d.db().members(), SizeIs(2));
 }
 
+TEST(Bootstrap, NeverLowersTheFeatureLevel) {
+  Driver d;
+  ASSERT_EQ(d.Do(SetFeatureLevel{7}).refusal, Refusal::kNone);
+  EXPECT_EQ(d.Do(Bootstrap{ClusterId(9), 6, {}, {MemberOf(1)}}).refusal, Refusal::kInvalid);
+  EXPECT_EQ(d.db().feature_level(), 7u);
+}
+
 // a node with the right id and a wiped directory.
 TEST(RegisterMember, SetsAnIncarnationOnce) {
   Driver d;
