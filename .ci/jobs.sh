@@ -129,7 +129,6 @@ job_random_faults() {
 job_bank() {
   tools/install_packages fencing
   build_adapters
-  export NODE_OPTIONS=--max-semi-space-size=1 # V8 otherwise doubles its young generation at any time, which looks like a leak.
   PYTHONPATH=$root/tests/conformance test_with_adapters tests/fencing/bank_test.py
 }
 
