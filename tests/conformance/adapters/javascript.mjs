@@ -49,6 +49,11 @@ async function holdUntilRelease(id, lock) {
   lock.signal.onabort = null;
 }
 
+/** @param {string} id a request that has ended. Its lock is dropped, so that the adapter's memory shows only leaks of the client. */
+function forget(id) {
+  requests.set(id, {cancel() {}, check: () => emit("checked", id, "lost")});
+}
+
 /** @type {(client: lockd.Client, name: string, ids: string[]) => Promise<void>} */
 async function campaign(client, name, ids) {
   await client.elect(name, async (lock) => {
@@ -94,6 +99,7 @@ async function acquire([id, owner, names, kind, wait, , ...rest]) {
     else emit("failed", id, error.name === "AbortError" ? "cancelled" : REASONS[error.code] ?? "error", error.message);
   }
   if (more.exit) process.exit();
+  forget(id);
 }
 
 /** @type {(fields: string[]) => Promise<void>} */
