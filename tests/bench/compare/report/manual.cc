@@ -59,7 +59,6 @@ Series RatioSeries(const Results& results, const Chart& chart, const std::string
 // Divides lockd's figures by those of each other service, except for one node against a cluster.
 Chart AgainstPeers(const Results& results, const Chart& chart) {
   Chart ratios = chart;
-  ratios.title = "ratio";
   ratios.series.clear();
   for (const Series& ours : chart.series) {
     if (!IsLockd(TargetNamed(ours.target).kind)) continue;
@@ -74,19 +73,19 @@ Chart AgainstPeers(const Results& results, const Chart& chart) {
   return ratios;
 }
 
-// Adds a row for each pair of services where lockd's median ratio is the worse one at some load.
-void AddLosses(const Chart& ratios, const std::string& what, Table& losses) {
+// Adds a row for each pair of services where lockd wins at some load, or else where it loses.
+void AddRatios(const Chart& ratios, const std::string& what, bool are_wins, Table& table) {
   const bool is_more_better = absl::EndsWith(ratios.figure, "_per_s");
   for (const Series& series : ratios.series) {
-    std::vector<std::string> lost;
+    std::vector<std::string> cells;
     for (size_t i = 0; i < ratios.loads.size(); ++i) {
       const std::optional<Spread>& ratio = series.values[i];
-      if (!ratio.has_value() || (is_more_better ? ratio->median >= 1 : ratio->median <= 1))
-        continue;
-      lost.push_back(
+      if (!ratio.has_value()) continue;
+      if (are_wins != (is_more_better ? ratio->median >= 1 : ratio->median <= 1)) continue;
+      cells.push_back(
           absl::StrCat(FormatNumber(ratio->median), " with ", FormatLoad(ratios, ratios.loads[i])));
     }
-    if (!lost.empty()) losses.push_back({what, series.target, absl::StrJoin(lost, ", ")});
+    if (!cells.empty()) table.push_back({what, series.target, absl::StrJoin(cells, ", ")});
   }
 }
 
@@ -135,7 +134,7 @@ std::map<std::string, std::string> ManualParts(const Results& results) {
     const char* workload;
     const char* figure;
     const char* load_unit;
-    const char* what;  // in the table of losses
+    const char* what;  // in the tables of wins and losses
   } shown[] = {
       {"threads", "threads", kCycles, "threads", "blocking rate"},
       {"latency", "threads", "acquire_p99_us", "threads", "blocking p99"},
@@ -158,13 +157,15 @@ std::map<std::string, std::string> ManualParts(const Results& results) {
                          "Lock-and-release cycles per second, with blocking calls and a connection "
                          "for each thread")}};
   Table losses = {{"figure", "services", "ratio"}};
+  Table wins = losses;
   for (const auto& [part, workload, figure, load_unit, what] : shown) {
     const Chart chart = ChartOf(results, workload, figure, load_unit);
     const Chart ratios = AgainstPeers(results, chart);
     parts[part] = ToMarkdown(ChartTable(results, Labelled(chart)));
-    parts[absl::StrCat(part, "-ratios")] = ToMarkdown(ChartTable(results, ratios));
-    AddLosses(ratios, what, losses);
+    AddRatios(ratios, what, /*are_wins=*/true, wins);
+    AddRatios(ratios, what, /*are_wins=*/false, losses);
   }
+  parts["wins"] = ToMarkdown(wins);
   parts["losses"] = losses.size() > 1 ? ToMarkdown(losses) : "This run had no such result.\n";
   return parts;
 }

@@ -188,10 +188,11 @@ TEST(CompareManual, LossesAreLowerRatesAndHigherCosts) {
   Add(results, {"contended", 16, "redis"}, "hand_over_p50_us", {10});
   Add(results, {"contended", 16, "etcd"}, "hand_over_p50_us", {90});
   const auto parts = ManualParts(results);
-  EXPECT_EQ(parts.at("threads-ratios"),
-            "| ratio | 1 thread | 16 threads |\n"
+  EXPECT_EQ(parts.at("wins"),
+            "| figure | services | ratio |\n"
             "| --- | --- | --- |\n"
-            "| lockd, 1 node / Valkey, 1 node | 0.5 (0.4–2) | 2 |\n");
+            "| blocking rate | lockd, 1 node / Valkey, 1 node | 2 with 16 threads |\n"
+            "| hand-over time | lockd, 3 nodes / etcd, 3 nodes | 0.333 with 16 waiters |\n");
   EXPECT_EQ(parts.at("losses"),
             "| figure | services | ratio |\n"
             "| --- | --- | --- |\n"

@@ -54,14 +54,14 @@ expect 3 env PATH="$folder/unsafe:$PATH" "${threads[@]}" --out "$folder/unsynced
 has log "WAITAOF did not confirm a majority"
 
 expect 0 figures first
-for row in "lockd, 1 node / "{Redis,Valkey}", 1 node" "lockd, 3 nodes / "{etcd,ZooKeeper}", 3 nodes" \
-  "lockd, 3 nodes / Valkey, 3 nodes \| –" "lockd, 3 nodes / PostgreSQL, not durable" ".Acquire. and .Release." "connection and session"; do
+for row in "blocking rate \| lockd, "{"1 node / "{Redis,Valkey}", 1 node","3 nodes / "{etcd,ZooKeeper,Valkey}", 3 nodes"} \
+  "blocking rate \| lockd, 3 nodes / PostgreSQL, not durable" "Python rate \| lockd, 3 nodes / Redis, 1 node" \
+  ".Acquire. and .Release." "connection and session"; do
   has first/docs/reference/figures.md "^\| $row \| [0-9]"
 done
-has first/docs/reference/figures.md "^\| ratio \| 1 thread \| 16 threads \|$" # Python
 has first/docs/reference/figures.md "^\| one command p50, µs \| 1 caller \|$"
 has first/docs/reference/figures.md "etcd 3\.5\..*PostgreSQL [0-9]"
-has first/README.md "complete [0-9,.]+ lock"
+has first/README.md "^[0-9.]+ times as many as etcd"
 has first/docs/reference/figures.svg "256 threads"
 
 expect 0 figures resumed
