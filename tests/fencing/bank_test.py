@@ -241,5 +241,6 @@ class BankTest(unittest.TestCase):
 
 enter_own_network()
 # With their default heaps, these runtimes would hardly collect garbage during the test, which looks like a leak.
-os.environ |= {"JAVA_TOOL_OPTIONS": "-Xmx32m -Xmn2m", "NODE_OPTIONS": "--max-semi-space-size=1 --max-old-space-size=32", "GOGC": "25"}
+os.environ |= {"JAVA_TOOL_OPTIONS": "-Xmx32m -Xmn2m", "GOGC": "25",
+               "NODE_OPTIONS": "--max-semi-space-size=1 --expose-gc --import=data:text/javascript,setInterval(gc,15000).unref()"}
 unittest.main(argv=sys.argv[:1])
