@@ -60,12 +60,12 @@ func (c *Client) Do(ctx context.Context, name string, work func(context.Context,
 	if err != nil {
 		return err
 	}
-	return lock.addLoss(lock.guard(ctx, work))
+	err = lock.guard(ctx, work)
+	return withLoss(err, lock.Err())
 }
 
-// addLoss returns the result of work that ran under the lock, combined with any loss.
-func (l *Lock) addLoss(err error) error {
-	loss := l.Err()
+// withLoss returns the result of work that ran under a lock, combined with any loss.
+func withLoss(err, loss error) error {
 	if loss == nil || loss == ErrUnlocked {
 		return err
 	}

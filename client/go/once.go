@@ -37,8 +37,8 @@ type Job func(ctx context.Context, lock *Lock, period string) error
 // whether it has called job. The error is nil only if the period is done.
 //
 // If job was called, an error is the job's own, or matches ErrLost if the lock or an outer one was
-// lost, or the marker could not be written. Otherwise it matches ErrBusy if another run outlasts the wait, or
-// ErrTooLate, or is another error of Lock.
+// lost, or the marker could not be written. Otherwise it matches ErrBusy if another run outlasts
+// the wait, or ErrTooLate, or is another error of Lock.
 //
 // With Every, a call just before a period sleeps until its start, and belongs to it.
 //
@@ -111,11 +111,12 @@ func (c *Client) runOnce(ctx context.Context, name string, period Period, job Jo
 			c.markFailure(Detach(ctx), name, period)
 		}
 	}()
-	if err := job(lock.newContext(ctx), lock, period.Key); err != nil {
-		return true, lock.addLoss(err)
-	}
+	jobErr := job(lock.newContext(ctx), lock, period.Key)
 	if err = lock.Err(); err == nil {
 		err = firstLoss(lock.outer) // That has cancelled the job too, and its own lock did not say so.
+	}
+	if jobErr != nil {
+		return true, withLoss(jobErr, err)
 	}
 	if err == nil {
 		hasFailed = false

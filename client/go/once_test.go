@@ -142,21 +142,23 @@ func TestOnceReportsARunWithoutAMarker(t *testing.T) {
 
 func TestOnceDoesNotMarkAJobThatTheLossOfAnOuterLockHasStopped(t *testing.T) {
 	t.Parallel()
-	client := newCluster(t, 1).client()
-	outer := hold(t, client, "outer")
-	_, err := client.Once(outer.Context(), "job", testPeriod, func(ctx context.Context, lock *Lock, _ string) error {
-		client.mu.Lock()
-		client.session.onMarks(&pb.HoldMarks{RevokedAcquireIds: []uint64{outer.acquire.id}})
-		client.mu.Unlock()
-		<-ctx.Done()
-		return lock.Err()
-	})
-	expect(t, err, ErrLost)
-	ran, err := client.Once(background, "job", testPeriod, func(context.Context, *Lock, string) error { return nil })
-	if expect(t, err); !ran {
-		t.Error("the period was marked as done")
+	for _, result := range []error{nil, context.Canceled} {
+		client := newCluster(t, 1).client()
+		outer := hold(t, client, "outer")
+		_, err := client.Once(outer.Context(), "job", testPeriod, func(ctx context.Context, _ *Lock, _ string) error {
+			client.mu.Lock()
+			client.session.onMarks(&pb.HoldMarks{RevokedAcquireIds: []uint64{outer.acquire.id}})
+			client.mu.Unlock()
+			<-ctx.Done()
+			return result
+		})
+		expect(t, err, ErrLost)
+		ran, err := client.Once(background, "job", testPeriod, func(context.Context, *Lock, string) error { return nil })
+		if expect(t, err); !ran {
+			t.Error("the period was marked as done")
+		}
+		expect(t, outer.Unlock(), ErrLost)
 	}
-	expect(t, outer.Unlock(), ErrLost)
 }
 
 func TestOnceDoesNotRunAfterALongWait(t *testing.T) {
