@@ -629,7 +629,7 @@ var import_node_crypto2 = require("node:crypto");
 var import_promises2 = require("node:timers/promises");
 var WAITERS_MAX = 32;
 var BATCH = 8;
-var RENEWALS_MAX = 32;
+var RENEWALS_MAX = 128;
 var TIMER_MS_MAX = 2 ** 31 - 1;
 var nextCycle = import_promises2.setImmediate;
 var paced = 0;
@@ -918,8 +918,9 @@ var Lease = class {
       const warning = setTimeout(() => {
         if (this.held()) onJeopardy?.();
       }, this.#left() / 2);
+      const deadline = setTimeout(() => this.held(), this.#left() + 2);
       const renew = () => call(this.#cluster, "leases/renew", { lease }, this.#left(), this.signal);
-      const renewal = await renewInTurn(this.#cluster, renew).finally(() => clearTimeout(warning));
+      const renewal = await renewInTurn(this.#cluster, renew).finally(() => [warning, deadline].forEach(clearTimeout));
       if (this.held()) Object.assign(this.#grant, renewal);
     }
   }
@@ -1362,9 +1363,10 @@ var WHY_BUSY = "it is held or delayed, or an earlier request waits for it; see l
 var guards = new import_node_async_hooks.AsyncLocalStorage();
 var detach = (work) => guards.run([], work);
 var show = (claims) => claims.map(({ name }) => JSON.stringify(unescapeText(name))).join(", ");
-function isDeadlockIfBusy(a, b) {
-  const modes = [a, b].map((claim) => claim.mode ?? (claim.of ? "permits" : "exclusive"));
-  return a.name === b.name && (modes.includes("exclusive") || modes[0] === modes[1] && !a.of);
+var admits = (a, b) => a === "shared" && b === "update" || a === "intent-shared" && b !== "exclusive" && b !== "permits";
+function isDeadlockIfBusy(first, second) {
+  const [a, b] = [first, second].map((claim) => claim.mode ?? (claim.of ? "permits" : "exclusive"));
+  return first.name === second.name && (a === b ? a !== "permits" : !admits(a, b) && !admits(b, a));
 }
 var isHolding = ({ state }) => state === "held" || state === "revoked";
 var toHolder = ({ owner_id, value, token, mode, permits, of, timestamp }) => ({ owner: unescapeText(owner_id), value: unescapeText(value ?? ""), token, mode, permits: permits ?? 0, of: of ?? 0, since: new Date(timestamp) });

@@ -21,13 +21,16 @@ export const detach = (work) => guards.run([], work);
 /** @type {(claims: api.Claim[]) => string} */
 const show = (claims) => claims.map(({name}) => JSON.stringify(unescapeText(name))).join(", ");
 
+/** @type {(a: string, b: string) => boolean} */
+const admits = (a, b) => (a === "shared" && b === "update") || (a === "intent-shared" && b !== "exclusive" && b !== "permits");
+
 /**
- * Whatever blocks a second hold in the same mode also waits for the first. Another mode, or more permits, may only wait for a rival.
- * @type {(a: api.Claim, b: api.Claim) => boolean}
+ * Whatever blocks a second hold in the same mode also waits for the first. A compatible mode, or more permits, may only wait for a rival.
+ * @type {(first: api.Claim, second: api.Claim) => boolean}
  */
-function isDeadlockIfBusy(a, b) {
-  const modes = [a, b].map((claim) => claim.mode ?? (claim.of ? "permits" : "exclusive"));
-  return a.name === b.name && (modes.includes("exclusive") || (modes[0] === modes[1] && !a.of));
+function isDeadlockIfBusy(first, second) {
+  const [a, b] = [first, second].map((claim) => claim.mode ?? (claim.of ? "permits" : "exclusive"));
+  return first.name === second.name && (a === b ? a !== "permits" : !admits(a, b) && !admits(b, a));
 }
 
 /** @type {(record: any) => boolean} */

@@ -585,7 +585,7 @@ class Alarm {
 
 const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds would leave no time for the holder's renewals.
 const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
-const RENEWALS_MAX = 32; // in flight. Each needs a connection, and hundreds of TLS handshakes at once can outlast the leases.
+const RENEWALS_MAX = 128; // in flight. Each needs a connection, and hundreds of TLS handshakes at once can outlast the leases.
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 const nextCycle = setImmediate; // A test may replace it later, and a fake that never fires would stop every acquire.
@@ -1008,8 +1008,9 @@ class Lease {
       const warning = setTimeout(() => {
         if (this.held()) onJeopardy?.();
       }, this.#left() / 2);
+      const deadline = setTimeout(() => this.held(), this.#left() + 2); // The renewal may still wait for its turn then.
       const renew = () => call(this.#cluster, "leases/renew", {lease}, this.#left(), this.signal);
-      const renewal = await renewInTurn(this.#cluster, renew).finally(() => clearTimeout(warning));
+      const renewal = await renewInTurn(this.#cluster, renew).finally(() => [warning, deadline].forEach(clearTimeout));
       if (this.held()) Object.assign(this.#grant, renewal);
     }
   }

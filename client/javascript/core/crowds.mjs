@@ -6,7 +6,7 @@ import {Alarm, pause, stopwatch} from "./clock.mjs";
 
 const WAITERS_MAX = 32; // for one lock at the cluster. The polls of hundreds would leave no time for the holder's renewals.
 const BATCH = 8; // the acquires and polls that start in one cycle of the event loop
-const RENEWALS_MAX = 32; // in flight. Each needs a connection, and hundreds of TLS handshakes at once can outlast the leases.
+const RENEWALS_MAX = 128; // in flight. Each needs a connection, and hundreds of TLS handshakes at once can outlast the leases.
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 const nextCycle = setImmediate; // A test may replace it later, and a fake that never fires would stop every acquire.

@@ -135,8 +135,9 @@ class Lease {
       const warning = setTimeout(() => {
         if (this.held()) onJeopardy?.();
       }, this.#left() / 2);
+      const deadline = setTimeout(() => this.held(), this.#left() + 2); // The renewal may still wait for its turn then.
       const renew = () => call(this.#cluster, "leases/renew", {lease}, this.#left(), this.signal);
-      const renewal = await renewInTurn(this.#cluster, renew).finally(() => clearTimeout(warning));
+      const renewal = await renewInTurn(this.#cluster, renew).finally(() => [warning, deadline].forEach(clearTimeout));
       if (this.held()) Object.assign(this.#grant, renewal);
     }
   }

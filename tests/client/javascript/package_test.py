@@ -162,6 +162,19 @@ class Package(SharedClusterTest):
               })()]), {mode: outer});
             }""")
 
+    def test_a_nested_request_in_an_incompatible_mode_is_a_deadlock(self) -> None:
+        self.run_program("""
+            const modes = ["exclusive", "shared", "update", "intent-shared", "intent-exclusive", "shared-intent-exclusive"];
+            const all = [...modes.map((mode) => ({mode})), {permits: 1, of: 2}];
+            for (const outer of all) {
+              for (const inner of all) {
+                await client.withLock(name, async () => {
+                  const isBusy = await client.withLock(name, () => false, {...inner, waitMs: 0}).catch(() => true);
+                  if (isBusy) await assert.rejects(client.lock(name, inner), {code: "deadlock"});
+                }, outer);
+              }
+            }""")
+
     def test_endpoints_are_compared_unless_they_are_dead_or_name_no_cluster(self):
         self.run_program(f"""
             const [own, other, dead] = {[f"http://{it}" for it in (self.cluster.apis[0], Cluster(self, 1).apis[0], free_address(self))]};

@@ -66,13 +66,38 @@ async function peakOfRenewals(renewalMs) {
   return counts.peak;
 }
 
-test("renewals that are due together share a few connections", async () => {
+test("renewals that are due together share their connections", async () => {
   const peak = await peakOfRenewals(() => 5);
-  assert(peak < 100, `${peak} renewals were in flight`);
+  assert(peak <= 128, `${peak} renewals were in flight`);
 });
 
 test("the renewals of a distant cluster get as many connections as they need", async () => {
   assert(await peakOfRenewals(() => 450) > 200);
 });
 
-test("renewals that wait for their turn survive a silence of 3 s", () => peakOfRenewals((now) => (now < 5500 ? 3_600_000 : 5)).then(() => {}));
+test("renewals that wait for their turn survive a silence of 3 s", async () => {
+  await peakOfRenewals((now) => (now < 5500 ? 3_600_000 : 5));
+});
+
+test("a hundred holds survive two silent nodes before a slow one", async () => {
+  const recording = await play({
+    nodes: "abc",
+    script: ({node, now}) => now > 1000 && {after: node === "c" ? 300 : 3_600_000},
+    program: (work) => Promise.all(Array.from({length: 100}, (_, index) => work({name: `x/${index}`}, 12_000))),
+  });
+  assert.doesNotMatch(recording, /loses|throws/);
+});
+
+test("a lease that ends while its renewal waits for its turn is lost on time", async () => {
+  const recording = await play({
+    nodes: "abc",
+    script: ({path, body, now}) => {
+      if (now > 1000) return path === "leases/renew" && {after: 3_600_000};
+      return (body?.name === "short" || body?.lease === "S") && {after: 20, json: {lease: "S", token: "7", ttl_ms: 3000}};
+    },
+    program: (work) => Promise.allSettled([...Array.from({length: 200}, (_, index) => `x/${index}`), "short"]
+      .map((name) => work({name}, 12_000))),
+  });
+  const firstLoss = Number(/(\d+) loses/.exec(recording)?.[1]);
+  assert(firstLoss < 3000, `the first loss was reported after ${firstLoss} ms`);
+});
