@@ -73,7 +73,7 @@ class Hold(Acquire):
             modes = {claims[name] for claims, _ in held if name in claims}
             if modes == {mode} == {pb.LOCK_MODE_PERMITS}:
                 is_blocked = sum(permits for claims, permits in held if name in claims) + spec.permits > spec.of
-            elif modes == {mode} == {pb.LOCK_MODE_SHARED}:
+            elif mode == pb.LOCK_MODE_SHARED and mode in modes:
                 # A second reader is busy only behind a writer, and that writer waits for the first reader.
                 is_blocked = len(spec.claims) == 1
             else:

@@ -360,6 +360,13 @@ class SelfDeadlockTest(WithClients):
             self.assertRaises(lockd.Deadlock, self.client.lock, "a", shared=True)
         writer.result(TIMEOUT)
 
+    def test_a_second_read_lock_with_another_name_may_wait_for_a_rival(self) -> None:
+        self.addCleanup(self.rival.lock("b").hand_on().release)
+        with self.client.lock("a", shared=True), self.client.lock({"a": "update"}):
+            with self.assertRaises(lockd.TimedOut) as caught:
+                self.client.lock({"a": "shared", "b": "exclusive"}, wait=0.001)
+            self.assertNotIn("held by this same thread", str(caught.exception))
+
     def test_a_lock_outside_a_block_may_be_released_by_another_thread(self) -> None:
         lock = self.client.lock("a")
         self.assertRaises(lockd.Deadlock, self.client.lock, "a")  # There is no other thread yet.
