@@ -163,8 +163,8 @@ class AdminCalls : public internal::ClientBase {
   using SnapshotCommit = absl::AnyInvocable<absl::Status()>;
   // void(absl::Status). Makes a backup that the node's metrics count. Pass the record from
   // TakeSnapshot. It does what ReadSnapshot does, calls `commit`, and confirms its success to the
-  // node. If the call fails although `commit` has
-  // succeeded, the backup is saved but may not be counted.
+  // node. If the call fails although `commit` has succeeded, the backup is saved but may not be
+  // counted.
   template <typename CompletionToken = internal::DefaultToken>
   auto SaveSnapshot(std::string endpoint, SnapshotRecord snapshot, SnapshotSink sink,
                     SnapshotCommit commit, ReadOptions options = {}, CompletionToken&& token = {}) {
