@@ -181,14 +181,15 @@ class Cluster:
         return done.stdout
 
     def leader(self) -> int:
-        """Returns the leader, once all running nodes follow it and have its committed entries."""
+        """Returns the leader, once it serves, and all running nodes follow it and have its committed entries."""
         seen: list[dict[str, str]] = []
 
         def is_settled() -> bool:
             seen[:] = [node for node in json.loads(self.lockctl("status", "--json").stdout or "[]") if "error" not in node]
             running = sum(node.poll() is None for node in self.nodes.values())
             return (sorted(node["role"] for node in seen) == ["follower"] * (running - 1) + ["leader"]
-                    and len({(node["leader_id"], node["applied_index"]) for node in seen}) == 1)
+                    and len({(node["leader_id"], node["applied_index"]) for node in seen}) == 1
+                    and f"serving as leader of term {seen[0]['term']} " in self.nodes[int(seen[0]["leader_id"]) - 1].log())
 
         self._test.assertTrue(eventually(is_settled), self.log(0))
         return int(seen[0]["leader_id"]) - 1
