@@ -182,14 +182,10 @@ class Driver:
             user = block.owner() if block else None
             return user is not threading.current_thread() and getattr(user, "daemon", False)
 
-        def is_busy() -> bool:
-            """After the last hold, the driver still has to give the session back."""
-            return not self._end and (any(hold in self._holds for hold in awaited) or not self._holds)
-
         awaited = list(filter(is_awaited, list(self._holds)))
         self.wait(Close())
         deadline = clock.now() + callbacks.WAIT_MAX
-        while self.can_wait() and clock.now() < deadline and is_busy():
+        while self.can_wait() and not self._end and clock.now() < deadline and any(hold in self._holds for hold in awaited):
             time.sleep(callbacks.POLL_INTERVAL)
 
     def _reject_inbox(self, failure: Failure) -> None:

@@ -3,7 +3,6 @@ import asyncio
 import contextlib
 import json
 import os
-import signal
 import subprocess
 import sys
 import textwrap
@@ -83,27 +82,23 @@ class WithBlockTest(unittest.TestCase):
             self.assert_protected(lock)
         self.assertIn("by a thread that has failed to acquire it", log.output[0])
 
-    def test_close_waits_for_the_block_of_a_daemon_thread_and_then_for_the_cluster(self) -> None:
+    def test_close_waits_for_the_block_of_a_daemon_thread(self) -> None:
         def lead() -> None:
             with contextlib.suppress(lockd.LockLost), self.client.lock("a") as lock:
                 is_leading.set()
                 lock.wait_until_lost()
                 time.sleep(0.3)
-                node.send_signal(signal.SIGSTOP)
-                os.waitpid(node.pid, os.WUNTRACED)
-                threading.Timer(0.3, resume).start()
+                has_cleaned_up.set()
 
-        def resume() -> None:
-            is_resuming.set()
-            node.send_signal(signal.SIGCONT)
-
-        node = self.cluster.nodes[0]
-        is_leading, is_resuming = threading.Event(), threading.Event()
-        threading.Thread(target=lead, daemon=True).start()
+        is_leading, has_cleaned_up = threading.Event(), threading.Event()
+        thread = threading.Thread(target=lead, daemon=True)
+        thread.start()
         self.assertTrue(is_leading.wait(TIMEOUT))
         with mock.patch("lockd.callbacks.WAIT_MAX", TIMEOUT):
             self.client.close()
-        self.assertEqual((is_resuming.is_set(), self.tokens()), (True, []))
+        self.assertTrue(has_cleaned_up.is_set())
+        thread.join()  # The end of the block waits for the cluster.
+        self.assertEqual(self.tokens(), [])
 
     def test_close_stops_waiting_for_a_block_that_hangs_and_keeps_its_lock(self) -> None:
         def hang() -> None:
