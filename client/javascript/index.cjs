@@ -919,8 +919,11 @@ var Lease = class {
         if (this.held()) onJeopardy?.();
       }, this.#left() / 2);
       const deadline = setTimeout(() => this.held(), this.#left() + 2);
-      const renew = () => call(this.#cluster, "leases/renew", { lease }, this.#left(), this.signal);
-      const renewal = await renewInTurn(this.#cluster, renew).finally(() => [warning, deadline].forEach(clearTimeout));
+      const renew = () => {
+        clearTimeout(deadline);
+        return call(this.#cluster, "leases/renew", { lease }, this.#left(), this.signal);
+      };
+      const renewal = await renewInTurn(this.#cluster, renew).finally(() => clearTimeout(warning));
       if (this.held()) Object.assign(this.#grant, renewal);
     }
   }

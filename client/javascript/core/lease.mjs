@@ -136,8 +136,11 @@ class Lease {
         if (this.held()) onJeopardy?.();
       }, this.#left() / 2);
       const deadline = setTimeout(() => this.held(), this.#left() + 2); // The renewal may still wait for its turn then.
-      const renew = () => call(this.#cluster, "leases/renew", {lease}, this.#left(), this.signal);
-      const renewal = await renewInTurn(this.#cluster, renew).finally(() => [warning, deadline].forEach(clearTimeout));
+      const renew = () => {
+        clearTimeout(deadline); // The call has the same limit, and its error tells more.
+        return call(this.#cluster, "leases/renew", {lease}, this.#left(), this.signal);
+      };
+      const renewal = await renewInTurn(this.#cluster, renew).finally(() => clearTimeout(warning));
       if (this.held()) Object.assign(this.#grant, renewal);
     }
   }

@@ -6,7 +6,9 @@
 // After an intended change, run it with LOCKD_REWRITE=1 and review the difference.
 import assert from "node:assert/strict";
 import {readFileSync, writeFileSync} from "node:fs";
+import {syncBuiltinESMExports} from "node:module";
 import {test} from "node:test";
+import timers from "node:timers";
 import {pathToFileURL} from "node:url";
 import {Recorder} from "./recorder.mjs";
 import {SITUATIONS} from "./situations.mjs";
@@ -100,4 +102,17 @@ test("a lease that ends while its renewal waits for its turn is lost on time", a
   });
   const firstLoss = Number(/(\d+) loses/.exec(recording)?.[1]);
   assert(firstLoss < 3000, `the first loss was reported after ${firstLoss} ms`);
+});
+
+test("a loss names the failure of the renewal, even if its timers are late", async () => {
+  const recording = await play({
+    nodes: "a",
+    script: ({path}) => path === "leases/renew" && {after: 3_600_000},
+    program: (work) => {
+      Object.assign(timers, {setTimeout: (/** @type {() => void} */ run, /** @type {number} */ ms) => setTimeout(run, ms + 5)});
+      syncBuiltinESMExports();
+      return work({}, 12_000);
+    },
+  });
+  assert.match(recording, /loses the lock: no lockd node replied/);
 });
